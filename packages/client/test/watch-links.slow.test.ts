@@ -161,6 +161,22 @@ for (const [name, storeRevision] of [
   });
 }
 
+test("a write waits for its key's watch to begin, but only until its deadline", async (t) => {
+  const server = await answeringServer(async (method) => {
+    if (method === 'Watch') await new Promise(() => {});
+    return { header: { clusterId: 1n, revision: 2 } };
+  });
+  const store = new ClientStore(new Client({ endpoints: [server.endpoint] }));
+  t.after(() => Promise.all([store.close(), server.stop()]));
+  const watch = store.watch({ key: 'watched' });
+
+  await store.kv.delete('other');
+  await assert.rejects(store.kv.delete('watched', { deadlineMs: 50 }), { code: 'timeout', outcome: 'rejected' });
+  const held = store.kv.delete('watched');
+  await watch.close();
+  await held;
+});
+
 test('after reconnecting, a cache detects a changed value even if its revision is the same', async (t) => {
   let value = 'old';
   let [watches, reads] = [0, 0];

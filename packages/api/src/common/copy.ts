@@ -6,6 +6,8 @@ import { tagOf } from './json.js';
  * prototype.
  */
 export function isPlain(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false;
+  if (Object.getPrototypeOf(value) === Object.prototype && !(Symbol.toStringTag in value)) return true;
   if (tagOf(value) !== 'Object') return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
@@ -75,7 +77,9 @@ export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unkn
     copy.clear();
     for (const item of items) copy.add(copyOf(item, origin, copies));
   } else if (!(copy instanceof Uint8Array)) {
-    for (const [field, item] of Object.entries(copy)) {
+    for (const field of Object.keys(copy)) {
+      const item: unknown = copy[field as keyof object];
+      if (typeof item !== 'object' || item === null) continue;
       const inner = origin && { stored: (origin.stored as Record<string, unknown> | null | undefined)?.[field] };
       Reflect.set(copy, field, copyOf(item, inner, copies));
     }

@@ -55,11 +55,25 @@ function strictReplacer(this: Readonly<Record<string, unknown>>, field: string, 
   return value;
 }
 
+/** A deeper value, which may be a cycle, is left to strictReplacer(). */
+const PLAIN_DEPTH_MAX = 16;
+
+/** Whether a value needs no replacer, which makes JSON.stringify() several times slower. */
+function isPlainJson(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Number.isFinite(value);
+  if (typeof value !== 'object' || value === null) return typeof value !== 'function' && typeof value !== 'bigint';
+  if (depth === PLAIN_DEPTH_MAX || 'toJSON' in value) return false;
+  if (Array.isArray(value)) return value.every((item) => isPlainJson(item, depth + 1));
+  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return false;
+  for (const name in value) if (!isPlainJson(value[name as keyof object], depth + 1)) return false;
+  return true;
+}
+
 /** Serializes a value. `name` is the argument's name in error messages. */
 export function jsonOf(name: string, value: unknown): string {
   let json: string | undefined;
   try {
-    json = JSON.stringify(value, strictReplacer);
+    json = isPlainJson(value, 0) ? JSON.stringify(value) : JSON.stringify(value, strictReplacer);
   } catch (error) {
     throw invalid(`${name} cannot be serialized as JSON: ${messageOf(error)}`, error);
   }
@@ -68,12 +82,14 @@ export function jsonOf(name: string, value: unknown): string {
 }
 
 const STRINGS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** Finds an integer of 16 digits or a fraction of 18, also in a string. */
+const LONG_NUMBER = /(?<![\d.])(?:\d{16}|[0.]*[1-9](?:\d{17}|[\d.]{18}))/;
 /** Most digits with which other languages print a 64-bit float. They stand for the same float as JavaScript's fewer. */
 const FLOAT_DIGITS_MAX = 17;
 
 /** Throws if the new JSON has a number of the stored JSON in rounded form, as happens to a 64-bit id. */
 export function checkNotRounded(stored: string, next: string): void {
-  if (!/\d[\d.]{15}/.test(stored)) return;
+  if (!LONG_NUMBER.test(stored)) return;
   const tokens: readonly string[] = stored.match(STRINGS_AND_NUMBERS) ?? [];
   const rounded = tokens.filter(isRounded).map((token) => String(Number(token)));
   if (rounded.length === 0) return;

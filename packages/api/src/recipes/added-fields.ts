@@ -21,94 +21,168 @@ export type RunSchema = (input: unknown) => Promise<unknown>;
 
 const REFUSED = Symbol('refused');
 
-/** Returns the JSON with the schema's defaults, because a default such as a random id would differ at each read. */
-export async function withDefaults(run: RunSchema, checked: Checked): Promise<string> {
-  const { json, output } = checked;
-  const missing = missingFields(JSON.parse(json), output, [], []);
-  if (missing.length === 0) return json;
+/**
+ * For each schema, whether a missing field's path has a default that can be stored. The probe that finds out costs as much as the
+ * rest of a write.
+ */
+const defaultPaths = new WeakMap<object, Map<string, boolean>>();
+/** A limit, because the names in a record are data. */
+const DEFAULT_PATHS_MAX = 1_000;
 
+/** Returns the JSON with the schema's defaults, because a default such as a random id would differ at each read. */
+export function withDefaults(
+  schema: object,
+  run: RunSchema,
+  value: unknown,
+  checked: Checked,
+): string | Promise<string> {
+  const { json, output } = checked;
+  if (!mayLackField(value, output)) return json;
+  const input: unknown = JSON.parse(json);
+  const missing = missingFields(input, output, [], []);
+
+  if (!defaultPaths.has(schema)) defaultPaths.set(schema, new Map());
+  const known = defaultPaths.get(schema) as Map<string, boolean>;
+  const defaults: AddedField[] = [];
+  for (const field of missing) {
+    const isDefault = known.get(patternOf(field));
+    if (isDefault === undefined) return withProbedDefaults(run, checked, missing, known);
+    if (isDefault) defaults.push(field);
+  }
+  if (defaults.length === 0) return json;
+
+  // Most schemas only add their defaults, and need no trial.
+  addFields(input, defaults);
+  return isSame(input, output) ? JSON.stringify(input) : withFields(run, checked, defaults);
+}
+
+async function withProbedDefaults(
+  run: RunSchema,
+  checked: Checked,
+  missing: readonly AddedField[],
+  known: Map<string, boolean>,
+): Promise<string> {
+  const { json, output } = checked;
   // The schema asks its input for a field with a default, but not for one that a transform computes, which may be a
   // decrypted secret. The getters are not enumerable, so that a loose schema does not pass them through.
   const asked = new Set<AddedField>();
-  const input = inputWith(json, missing, (field) => ({
-    get: () => {
+  const input: unknown = JSON.parse(json);
+  for (const field of missing) {
+    const get = (): unknown => {
       asked.add(field);
       return field.value;
-    },
-  }));
+    };
+    Object.defineProperty(holderOf(input, field), nameOf(field), { get, configurable: true });
+  }
   const probed = await run(input).catch(() => REFUSED);
-  if (isSame(output, probed)) return asked.size === 0 ? json : JSON.stringify(inputWith(json, [...asked]));
 
-  // A schema that copies its input first never calls the getters, so a field that varies gets a trial too.
+  // A schema that copies its input first never calls the getters, so a field that varies counts too.
   const varies = ({ path }: AddedField): boolean =>
     probed !== REFUSED && !isSame(valueAt(output, path), valueAt(probed, path));
-  return await withFields(
-    run,
-    checked,
-    missing.filter((field) => asked.has(field) || varies(field)),
-  );
+  const defaults = missing.filter((field) => asked.has(field) || varies(field));
+  const extended = await withFields(run, checked, defaults);
+
+  if (probed !== REFUSED && known.size < DEFAULT_PATHS_MAX) {
+    const stored: unknown = JSON.parse(extended);
+    for (const field of missing) known.set(patternOf(field), valueAt(stored, field.path) !== undefined);
+  }
+  return extended;
+}
+
+/** Returns a field's path without the indexes of arrays. */
+function patternOf({ path }: AddedField): string {
+  return path.length === 1 ? (path[0] as string) : path.join('\0').replace(/(?<=^|\0)\d+\0/g, '\0');
 }
 
 /** Returns the JSON with those of the fields that leave the schema's output as it is. */
-export async function withFields(
+export async function withFields(run: RunSchema, checked: Checked, fields: readonly AddedField[]): Promise<string> {
+  if (fields.length === 0) return checked.json;
+  const withAll = await tryFields(run, checked, fields);
+  if (withAll !== undefined) return withAll;
+
+  // Fields with one name share a trial, because a trial for each item of a long array would take quadratic time.
+  let [kept, json] = [[] as readonly AddedField[], checked.json];
+  for (const name of new Set(fields.map(nameOf))) {
+    const tried = [...kept, ...fields.filter((field) => nameOf(field) === name)];
+    const withTried = await tryFields(run, checked, tried);
+    if (withTried !== undefined) [kept, json] = [tried, withTried];
+  }
+  return json;
+}
+
+/** Returns the JSON with the fields, or undefined if they change the schema's output. */
+async function tryFields(
   run: RunSchema,
   { json, output }: Checked,
   fields: readonly AddedField[],
-): Promise<string> {
-  const isHarmless = async (tried: readonly AddedField[]): Promise<boolean> => {
-    const changed = await run(inputWith(json, tried)).catch(() => REFUSED);
-    if (isSame(output, changed)) return true;
-    if (changed === REFUSED || tried.some(({ path }) => !isSame(valueAt(output, path), valueAt(changed, path)))) {
-      return false;
-    }
-    // A transform may use the time or a random number, so ignore what also differs without the fields.
-    return isSame(output, changed, await run(JSON.parse(json)).catch(() => output));
-  };
+): Promise<string | undefined> {
+  const input: unknown = JSON.parse(json);
+  addFields(input, fields);
+  const extended = JSON.stringify(input);
+  const changed = await run(input).catch(() => REFUSED);
+  if (isSame(output, changed)) return extended;
 
-  if (fields.length === 0) return json;
-  if (await isHarmless(fields)) return JSON.stringify(inputWith(json, fields));
+  const isChanged = ({ path }: AddedField): boolean => !isSame(valueAt(output, path), valueAt(changed, path));
+  if (changed === REFUSED || fields.some(isChanged)) return undefined;
+  // A transform may use the time or a random number, so ignore what also differs without the fields.
+  return isSame(output, changed, await run(JSON.parse(json)).catch(() => output)) ? extended : undefined;
+}
 
-  // Fields with one name share a trial, because a trial for each item of a long array would take quadratic time.
-  let kept: readonly AddedField[] = [];
-  for (const name of new Set(fields.map(({ path }) => path.at(-1)))) {
-    const tried = [...kept, ...fields.filter(({ path }) => path.at(-1) === name)];
-    if (await isHarmless(tried)) kept = tried;
+/** A quick test on the caller's own value, which spares most writes a second parse of their JSON. */
+function mayLackField(value: unknown, output: unknown): boolean {
+  if (!isObject(output) || !isObject(value)) return false;
+  if (Array.isArray(output) && Array.isArray(value)) return output.some((item, at) => mayLackField(value[at], item));
+  if (Object.getPrototypeOf(value) !== Object.prototype || 'toJSON' in value) return isPlain(output);
+  for (const name in output) {
+    if (value[name] !== output[name] && (value[name] === undefined || mayLackField(value[name], output[name])))
+      return true;
   }
-  return JSON.stringify(inputWith(json, kept));
+  return false;
 }
 
 /** Collects the fields that only the output has, in the form in which JSON would store them. */
 function missingFields(input: unknown, output: unknown, path: Path, found: AddedField[]): AddedField[] {
-  const arePlain = isPlain(output) && isPlain(input);
-  if (!arePlain && !(Array.isArray(output) && Array.isArray(input))) return found;
-
-  for (const name of Object.keys(output as object)) {
-    const field: unknown = Reflect.get(output as object, name);
-    if (Object.hasOwn(input as object, name)) {
-      if (typeof field === 'object') missingFields(Reflect.get(input as object, name), field, [...path, name], found);
-    } else if (arePlain && field !== undefined) {
-      try {
-        found.push({ path: [...path, name], value: JSON.parse(JSON.stringify(field)) });
-      } catch {
-        // JSON cannot store this field, such as a bigint, so each read computes it.
-      }
+  if (Array.isArray(output) && Array.isArray(input)) {
+    for (const [at, item] of output.entries()) {
+      if (typeof item === 'object') missingFields(input[at], item, [...path, String(at)], found);
     }
+  }
+  if (!isPlain(output) || !isPlain(input)) return found;
+
+  for (const name in output) {
+    const field = output[name];
+    if (!Object.hasOwn(input, name)) {
+      const value = jsonFormOf(field);
+      if (value !== undefined) found.push({ path: [...path, name], value });
+    } else if (mayLackField(input[name], field)) missingFields(input[name], field, [...path, name], found);
   }
   return found;
 }
 
-function inputWith(
-  json: string,
-  fields: readonly AddedField[],
-  describe: (field: AddedField) => PropertyDescriptor = ({ value }) => ({ value, enumerable: true, writable: true }),
-): unknown {
-  const input: unknown = JSON.parse(json);
-  // An assignment to a field named `__proto__` would set the prototype.
-  for (const field of fields) {
-    const holder = valueAt(input, field.path.slice(0, -1));
-    Object.defineProperty(holder, field.path.at(-1) as string, { configurable: true, ...describe(field) });
+/** Returns undefined for a field that JSON cannot store, such as a bigint. Each read then computes that field. */
+function jsonFormOf(field: unknown): unknown {
+  if (field === undefined || typeof field === 'string' || typeof field === 'boolean' || Number.isFinite(field))
+    return field;
+  try {
+    return JSON.parse(JSON.stringify(field));
+  } catch {
+    return undefined;
   }
-  return input;
+}
+
+function addFields(input: unknown, fields: readonly AddedField[]): void {
+  // An assignment to `__proto__` would set the prototype.
+  for (const field of fields) if (nameOf(field) !== '__proto__') holderOf(input, field)[nameOf(field)] = field.value;
+}
+
+function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
+  let holder = input as Record<string, unknown>;
+  for (let at = 0; at < path.length - 1; at += 1) holder = holder[path[at] as string] as Record<string, unknown>;
+  return holder;
+}
+
+function nameOf({ path }: AddedField): string {
+  return path.at(-1) as string;
 }
 
 /** Deeper outputs count as different, because a transform may return a cycle. */
@@ -117,18 +191,27 @@ const DEPTH_MAX = 100;
 /** Compares two outputs of a schema, apart from the places where `repeated` differs from the first too. */
 function isSame(first: unknown, second: unknown, repeated: unknown = first, depth: number = 0): boolean {
   if (Object.is(first, second)) return true;
-  const [one, other, again] = [contentOf(first), contentOf(second), contentOf(repeated)];
-  if (!isObject(one) || !isObject(other)) return Object.is(one, other) || (repeated !== first && !isSame(one, again));
+  const one = contentOf(first);
+  const other = contentOf(second);
+  const again = repeated === first ? one : contentOf(repeated);
+  if (!isObject(one) || !isObject(other)) return Object.is(one, other) || (again !== one && !isSame(one, again));
   if (depth === DEPTH_MAX) return false;
 
-  const isSameAt = (name: string): boolean =>
-    isSame(one[name], other[name], repeated === first || !isObject(again) ? one[name] : again[name], depth + 1);
-  return Object.keys(one).every(isSameAt) && Object.keys(other).every((name) => name in one || isSameAt(name));
+  const repeats = isObject(again) ? again : one;
+  if (Array.isArray(one) && Array.isArray(other)) {
+    return one.length === other.length && one.every((item, at) => isSame(item, other[at], repeats[at], depth + 1));
+  }
+  for (const name in one) {
+    if (one[name] !== other[name] && !isSame(one[name], other[name], repeats[name], depth + 1)) return false;
+  }
+  for (const name in other) if (!(name in one) && other[name] !== undefined) return false;
+  return true;
 }
 
 /** Returns the state of a Date, a Map or a similar object, which has no fields to compare. */
 function contentOf(value: unknown): unknown {
   if (!isObject(value) || Array.isArray(value)) return value;
+  if (Object.getPrototypeOf(value) === Object.prototype) return value;
   if (typeof value['toJSON'] === 'function') return value['toJSON']();
   return Symbol.iterator in value ? Array.from(value as Iterable<unknown>) : value;
 }

@@ -93,9 +93,10 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
     return result.value;
   };
 
-  const checked = async (value: Input): Promise<Checked<Output>> => {
+  const checked = async (value: Input): Promise<Checked<Output> & { readonly input: unknown }> => {
     const json = jsonOf('the value', value);
-    return { json, output: await check(JSON.parse(json)) };
+    const input: unknown = JSON.parse(json);
+    return { json, input, output: await check(input) };
   };
 
   const checkTransforms = async (old: unknown, { json, output }: Checked): Promise<void> => {
@@ -108,7 +109,7 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   };
 
   return {
-    encode: async (value) => await withDefaults(check, await checked(value)),
+    encode: async (value) => await withDefaults(schema, check, value, await checked(value)),
     // A schema puts the same default object into every value. A reader who changed that object would change all other
     // records.
     decode: async (bytes) => {
@@ -134,12 +135,12 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), given);
       const result = await change(given);
 
-      const { json, output } = await checked(result);
+      const { json, input, output } = await checked(result);
       await checkTransforms(old, { json, output });
-      let next = await withDefaults(check, { json, output });
-      if (unknownFieldsOf) next = await withFields(check, { json: next, output }, unknownFieldsOf(result, json));
+      let next = await withDefaults(schema, check, result, { json, output });
+      if (unknownFieldsOf) next = await withFields(check, { json: next, output }, unknownFieldsOf(result));
       if (text !== undefined) checkNotRounded(text, next);
-      return { next, written: copyOf(output, { stored: JSON.parse(json) }) };
+      return { next, written: copyOf(output, { stored: input }) };
     },
     absent: async () => {
       const result = await schema['~standard'].validate(undefined);

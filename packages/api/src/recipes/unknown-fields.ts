@@ -12,41 +12,45 @@ import type { Path } from './double-transform.js';
 /** The stripped fields of one stored object, and those of the objects in its other fields. */
 interface Stripped {
   readonly fields: (readonly [name: string, value: unknown])[];
-  readonly inner: Map<string, Stripped>;
+  inner?: Map<string, Stripped>;
 }
+
+type Marked = Record<symbol, Stripped | undefined>;
 
 /** Marks the objects of `old`. Returns a function that lists the fields to add to the JSON of the callback's result. */
 export function trackUnknownFields(
   stored: unknown,
   old: unknown,
-): ((result: unknown, json: string) => readonly AddedField[]) | undefined {
+): ((result: unknown) => readonly AddedField[]) | undefined {
   if (!hasStrippedField(stored, old)) return undefined;
   const mark = Symbol('unknown fields');
   const root = markObjects(stored, old, mark);
 
-  return (result, json) => {
+  return (result) => {
     const places: { readonly object: object; readonly path: Path; readonly stripped: Stripped }[] = [];
     const carried = new Set<Stripped>();
-    const visit = (object: unknown, input: unknown, path: Path, atPath: Stripped | undefined): void => {
-      if (typeof object !== 'object' || object === null || typeof input !== 'object' || input === null) return;
-      const own = path.length === 0 ? undefined : (Reflect.get(object, mark) as Stripped | undefined);
-      const stripped = Array.isArray(input) ? undefined : (own ?? atPath);
+    const visit = (object: unknown, path: Path, atPath: Stripped | undefined): void => {
+      if (typeof object !== 'object' || object === null || 'toJSON' in object) return;
+      const own = path.length === 0 ? undefined : (object as Marked)[mark];
+      const stripped = Array.isArray(object) ? undefined : (own ?? atPath);
       if (own !== undefined) carried.add(own);
       if (stripped !== undefined) places.push({ object, path, stripped });
-      for (const [name, field] of Object.entries(input)) {
-        visit(Reflect.get(object, name), field, [...path, name], stripped?.inner.get(name));
+      for (const name of Object.keys(object)) {
+        const field: unknown = object[name as keyof object];
+        if (typeof field === 'object') visit(field, [...path, name], stripped?.inner?.get(name));
       }
     };
-    visit(result, JSON.parse(json), [], root);
+    visit(result, [], root);
 
-    // A new object does not inherit the fields of one that has moved elsewhere.
-    return places
-      .filter(({ object, stripped }) => stripped === root || mark in object || !carried.has(stripped))
-      .flatMap(({ object, path, stripped }) =>
-        stripped.fields.flatMap(([name, value]) =>
-          Object.hasOwn(object, name) ? [] : { path: [...path, name], value },
-        ),
-      );
+    const added: AddedField[] = [];
+    for (const { object, path, stripped } of places) {
+      // A new object does not inherit the fields of one that has moved elsewhere.
+      if (stripped !== root && !(mark in object) && carried.has(stripped)) continue;
+      for (const [name, value] of stripped.fields) {
+        if (!Object.hasOwn(object, name)) added.push({ path: [...path, name], value });
+      }
+    }
+    return added;
   };
 }
 
@@ -65,22 +69,31 @@ function markObjects(stored: unknown, old: unknown, mark: symbol): Stripped | un
   }
   if (!isPlain(stored) || !isPlain(old)) return undefined;
 
-  const stripped: Stripped = { fields: [], inner: new Map() };
-  for (const [name, field] of Object.entries(stored)) {
+  const stripped: Stripped = { fields: [] };
+  for (const name of Object.keys(stored)) {
+    const field = stored[name];
     if (!Object.hasOwn(old, name)) stripped.fields.push([name, field]);
-    const inner = typeof field === 'object' ? markObjects(field, old[name], mark) : undefined;
-    if (inner !== undefined) stripped.inner.set(name, inner);
+    // `old.__proto__` would be Object.prototype.
+    const inner =
+      typeof field === 'object' && Object.hasOwn(old, name) ? markObjects(field, old[name], mark) : undefined;
+    if (inner === undefined) continue;
+    stripped.inner ??= new Map();
+    stripped.inner.set(name, inner);
   }
-  Reflect.set(old, mark, stripped);
+  (old as Marked)[mark] = stripped;
   return stripped;
 }
 
 /** Returns the stored item that is most like an item of the output, because a schema may sort or filter an array. */
 function sourceOf(item: unknown, stored: readonly unknown[], at: number): unknown {
   if (!isPlain(item)) return stored[at];
-  const scalars = Object.entries(item).filter(([, field]) => typeof field !== 'object');
-  const differences = (other: unknown): number =>
-    isPlain(other) ? scalars.filter(([name, field]) => name in other && other[name] !== field).length : Infinity;
+  const differences = (other: unknown): number => {
+    if (!isPlain(other)) return Infinity;
+    let count = 0;
+    for (const name in item)
+      if (other[name] !== item[name] && typeof item[name] !== 'object' && name in other) count += 1;
+    return count;
+  };
 
   let [source, fewest] = [stored[at], differences(stored[at])];
   for (const other of stored) {

@@ -93,7 +93,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#options = dialect.options('watch', options, STORE_WATCH_CHECKS);
     this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
     this.#nextRevision = this.#options.startRevision ?? 0;
-    if (this.#nextRevision === 0) void this.#fixStart();
+    if (this.#nextRevision === 0) this.#fixStart();
   }
 
   /** Sets WatchSettings.onDoubt for a watch that has not begun. @internal */
@@ -138,15 +138,16 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
    * Begins the watch before its loop does, because the program may write in between. A watch that is not iterated by
    * then keeps only its revision, so that a forgotten watch holds no stream.
    */
-  async #fixStart(): Promise<void> {
-    const source = this.#openSource();
-    const first = await source?.first.catch(() => undefined);
-    if (this.#isIterated) return;
-    // A failed source stays, so that the loop throws its error.
-    if (first === undefined || first.done === true) return this.#closeSource();
-    this.#nextRevision = first.value.revision + 1;
-    this.#closeSource();
-    this.#source = undefined;
+  #fixStart(): void {
+    const park = (first?: IteratorResult<WatchBatch, void>): void => {
+      if (this.#isIterated) return;
+      this.#closeSource();
+      // A failed source stays, so that the loop throws its error.
+      if (first === undefined || first.done === true) return;
+      this.#nextRevision = first.value.revision + 1;
+      this.#source = undefined;
+    };
+    this.#openSource()?.first.then(park, () => park());
   }
 
   /** Returns undefined if the watch has ended. */
@@ -155,7 +156,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     if (this.#hasEnded) return undefined;
 
     const { previous = false, noPut = false, noDelete = false } = this.#options;
-    const [ended, startRevision, onDoubt] = [new AbortController(), this.#nextRevision, this.#onDoubt];
+    const ended = new AbortController();
+    const [startRevision, onDoubt] = [this.#nextRevision, this.#onDoubt];
     const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal: ended.signal, onDoubt };
     const batches = this.#backend.watch(this.#range, settings);
     this.#source = { batches, first: batches.next(), ended };
@@ -182,8 +184,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
       this.#throwIfStopped();
       const source = this.#source ?? this.#openSource();
       if (source === undefined || this.#hasEnded) return;
-      // A deadline of 0 ends the call before it awaits `first`.
-      source.first.catch(() => {});
+      // With a deadline of 0, bounded() never awaits `first`.
+      if (deadlineMs <= 0) source.first.catch(() => {});
       let next = await bounded(this.#backend.clock, { deadlineMs }, 'rejected', () => source.first);
       for (; next.done !== true && !this.#hasEnded; next = await source.batches.next()) {
         this.#nextRevision = next.value.revision + 1;

@@ -57,6 +57,11 @@ test('the callback can delete a field, also one that the schema does not know', 
   assert.deepEqual(await updated(schema, { n: 1, retired: 1, newer: 1 }, () => ({ retired: undefined })), { newer: 1 });
 });
 
+test('a stored field named __proto__ changes no prototype', async () => {
+  await updated(z.object({ n }), JSON.parse('{"n":1,"__proto__":{"isAdmin":true}}'), (old) => old);
+  assert.deepEqual([Object.getOwnPropertySymbols(Object.prototype), 'isAdmin' in {}], [[], false]);
+});
+
 test('an old field that a schema migrates does not undo an update', async () => {
   const schema = z
     .object({ name: z.string().optional(), title: z.string().optional() })
@@ -80,7 +85,8 @@ test('a write stores nested defaults, and those of a schema that copies its inpu
 test('a write stores no field that a transform has computed or changed', async () => {
   for (const object of [z.object, z.looseObject, z.strictObject]) {
     const schema = object({ d: n.default(1) }).transform((old) => ({ ...old, secret: 'plain', nonce: randomUUID() }));
-    assert.deepEqual(await stored(schema, {}), { d: 1 });
+    // The second write uses what the first has learned about the schema.
+    for (const _ of [1, 2]) assert.deepEqual(await stored(schema, {}), { d: 1 });
   }
   const seconds = n.default(5).transform((count) => count * 1000);
   assert.deepEqual(await stored(z.object({ seconds, d: n.default(1), big: z.bigint().default(1n) }), {}), { d: 1 });
