@@ -6,6 +6,15 @@ import { op, type Tx } from '@quorate/api';
 import { z } from 'zod';
 import type { Opened } from './stores.js';
 
+function next<Old extends { n: number }>(old: Old): Old {
+  return { ...old, n: old.n + 1 };
+}
+
+function putAndReturnDate(tx: Tx): { at: Date } {
+  tx.put('app/values/once', '');
+  return { at: new Date(0) };
+}
+
 export function testValues(opened: () => Opened): void {
   const textAt = (key: string): Promise<string | undefined> => opened().store.value(key).text().get();
 
@@ -22,7 +31,6 @@ export function testValues(opened: () => Opened): void {
     const { store } = opened();
     const [key, stored] = ['app/values/id', '{"id":1234567890123456789,"n":1}'];
     await store.kv.put(key, stored);
-    const next = <Old extends { n: number }>(old: Old): Old => ({ ...old, n: old.n + 1 });
     const refusal = { kind: 'invalid', message: /would round it: store such numbers as strings/ };
 
     const [plain, typed] = [store.value(key).json<{ n: number }>(), store.value(key, z.object({ n: z.number() }))];
@@ -68,12 +76,8 @@ export function testValues(opened: () => Opened): void {
 
   test('a transaction with `once` returns its result in the same form each time', async () => {
     const { store } = opened();
-    const work = (tx: Tx): { at: Date } => {
-      tx.put('app/values/once', '');
-      return { at: new Date(0) };
-    };
     for (const _ of [1, 2]) {
-      const { at } = await store.transact(work, { once: 'app/values/once' });
+      const { at } = await store.transact(putAndReturnDate, { once: 'app/values/once' });
       assert.equal(at satisfies string, '1970-01-01T00:00:00.000Z');
     }
   });

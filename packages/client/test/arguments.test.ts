@@ -46,7 +46,8 @@ describe('arguments', () => {
   before(async () => {
     server = await answeringServer((_, request) => {
       received.push(request);
-      return {};
+      // A write waits until the watch of its key is created.
+      return { created: true };
     });
     client = new Client({ endpoints: [server.endpoint], callTimeoutMs: 2_000 });
   });

@@ -134,8 +134,8 @@ function mayLackField(value: unknown, output: unknown): boolean {
   if (Array.isArray(output) && Array.isArray(value)) return output.some((item, at) => mayLackField(value[at], item));
   if (Object.getPrototypeOf(value) !== Object.prototype || 'toJSON' in value) return isPlain(output);
   for (const name in output) {
-    if (value[name] !== output[name] && (value[name] === undefined || mayLackField(value[name], output[name])))
-      return true;
+    const given = value[name];
+    if (given !== output[name] && (given === undefined || mayLackField(given, output[name]))) return true;
   }
   return false;
 }
@@ -161,10 +161,9 @@ function missingFields(input: unknown, output: unknown, path: Path, found: Added
 
 /** Returns undefined for a field that JSON cannot store, such as a bigint. Each read then computes that field. */
 function jsonFormOf(field: unknown): unknown {
-  if (field === undefined || typeof field === 'string' || typeof field === 'boolean' || Number.isFinite(field))
-    return field;
+  if (typeof field === 'string' || typeof field === 'boolean' || Number.isFinite(field)) return field;
   try {
-    return JSON.parse(JSON.stringify(field));
+    return field === undefined ? undefined : JSON.parse(JSON.stringify(field));
   } catch {
     return undefined;
   }

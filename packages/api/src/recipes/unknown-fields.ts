@@ -90,8 +90,9 @@ function sourceOf(item: unknown, stored: readonly unknown[], at: number): unknow
   const differences = (other: unknown): number => {
     if (!isPlain(other)) return Infinity;
     let count = 0;
-    for (const name in item)
+    for (const name in item) {
       if (other[name] !== item[name] && typeof item[name] !== 'object' && name in other) count += 1;
+    }
     return count;
   };
 

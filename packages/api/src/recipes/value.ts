@@ -95,7 +95,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       encode: (input) => value.#codec.encode(input),
       decode: (found) => value.#decode(found),
       changed: (found, change) => value.#applyChange(found, change),
-      checkRewrite: value.#codec.checkRewrite,
+      checkRewrite: value.#codec.checkRewrite?.bind(value.#codec),
     };
   }
 

@@ -42,8 +42,11 @@ function rejecting(): Promise<never> {
   return Promise.reject(new Error('nobody there'));
 }
 
+function idsOf({ door }: Member): readonly string[] {
+  return (door as unknown as { instances(): string[] }).instances();
+}
+
 it('a watch can recognize a cluster whose members have all been replaced', async () => {
-  const idsOf = ({ door }: Member): readonly string[] => (door as unknown as { instances(): string[] }).instances();
   const first = await start({ name: 'a' });
   await first.kv.put('a', '');
   const known = idsOf(first);
