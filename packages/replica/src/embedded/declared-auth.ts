@@ -1,7 +1,7 @@
 /**
- * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent: several members can do this
- * concurrently, and the next open() completes an interrupted run. If nothing has changed, existing authentication
- * tokens stay valid.
+ * Creates the users and roles declared in open()'s `auth` option, and revokes what an earlier open() has declared
+ * beyond them. Every step is idempotent: several members can do this concurrently, and the next open() completes an
+ * interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { verifyPassword } from '@quorate/io/passwords';
@@ -11,6 +11,7 @@ import { directDoor } from '../member/arguments/door.js';
 import { invalidArgument } from '../member/arguments/kinds.js';
 import { type BareMember, QuorateError } from '../member/interface/api.js';
 import { toKey } from '../member/key-value.js';
+import { RECORD_ROLE, readRecord, recordOf, revokeRecorded } from './declared-grants.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
 
 const RETRY_MS = 100;
@@ -37,7 +38,7 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
 export function declareAuth(member: BareMember, options: AuthOptions, versionWaitMs: number): Promise<void> {
   const { rootPassword, roles = [], users = [] } = options;
   const root = { name: 'root', password: rootPassword, roles: ['root'] };
-  return withRetries(member, versionWaitMs, () => apply(member, roles, [root, ...users]));
+  return withRetries(member, versionWaitMs, () => apply(member, roles, [root, ...users], recordOf(options)));
 }
 
 /**
@@ -76,14 +77,24 @@ async function withRetries(member: BareMember, versionWaitMs: number, attempt: (
   }
 }
 
-async function apply(member: BareMember, roles: readonly AuthRole[], declared: readonly AuthUser[]): Promise<void> {
+/** `record` lists the declared grants. Without it, nothing is revoked. */
+async function apply(
+  member: BareMember,
+  roles: readonly AuthRole[],
+  declared: readonly AuthUser[],
+  record?: readonly string[],
+): Promise<void> {
   const auth = new MemberAuth(member);
   // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes
   // nothing.
   await auth.status();
   for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);
 
-  for (const { name, permissions } of roles) {
+  // A grant is recorded before it is made, so that a crash between the two leaves none that is never revoked.
+  const recorded = new Set(await readRecord(auth));
+  const unrecorded = (record ?? []).filter((key) => !recorded.has(key));
+  const recording = { name: RECORD_ROLE, permissions: unrecorded.map((key) => ({ access: 'read' as const, key })) };
+  for (const { name, permissions } of unrecorded.length > 0 ? [recording, ...roles] : roles) {
     await addMissing(
       name,
       () => auth.roles(),
@@ -101,6 +112,9 @@ async function apply(member: BareMember, roles: readonly AuthRole[], declared: r
     if (!isNew) await updatePassword(member, auth, user);
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
+
+  const kept = new Set(record ?? recorded);
+  for (const key of recorded) if (!kept.has(key)) await revokeRecorded(auth, key);
 
   await auth.enable();
   // Call status() only to wait: as a linearizable read, it returns after this member has applied the changes above.

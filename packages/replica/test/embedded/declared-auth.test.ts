@@ -38,3 +38,42 @@ test('declareAuth() fails instead of waiting forever for a cluster upgrade when 
   const member = { ready: () => {}, cluster: { status: () => ({ clusterVersion: 1 }) } } as unknown as Member;
   await assert.rejects(declareAuth(member, { rootPassword: 'x' }, 0), { code: 'no-leader' });
 });
+
+test('open() revokes what an earlier auth has declared, and keeps what a call has granted', async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const wide = [
+    { access: 'read', prefix: '' },
+    { access: 'read', key: Buffer.from([0xff, 0]) },
+    { access: 'read', from: 'quorate:backup', to: 'quorate:backup' },
+  ] as const;
+  const audit = { name: 'audit', permissions: [{ access: 'read', prefix: 'salaries/' }] } as const;
+  const users = [{ name: 'anna', roles: ['support', 'root'] }, { name: 'zoë' }, { name: 'gone' }];
+  const roles = [{ name: 'support', permissions: wide }, audit];
+
+  const first = await open({ dir, auth: { rootPassword: 'x', roles, users } });
+  await first.auth.deleteUser('gone');
+  await first.auth.addUser('carl');
+  await first.auth.grantRole('carl', 'audit');
+  await first.auth.grantPermission('support', 'read', { prefix: 'notes/' });
+  await first.close();
+  await (await open({ dir })).close();
+
+  const auth = {
+    rootPassword: 'x',
+    roles: [{ name: 'support', permissions: [{ access: 'read', prefix: 'tickets/' }] }],
+    users: [{ name: 'anna', roles: ['support'] }],
+  } as const;
+  const second = await open({ dir, auth });
+  const { revision } = await second.auth.status();
+  await second.close();
+
+  const third = await open({ dir, auth });
+  assert.equal((await third.auth.status()).revision, revision);
+  assert.deepEqual(await third.auth.users(), ['anna', 'carl', 'root']);
+  assert.deepEqual(await third.auth.rolesOf('anna'), ['support']);
+  const keys = (await third.auth.permissionsOf('support')).map(({ key }) => String(key));
+  assert.deepEqual(keys, ['notes/', 'tickets/']);
+  await assert.rejects(third.auth.kvOf('carl').get('salaries/anna'), { kind: 'denied' });
+  await third.close();
+});

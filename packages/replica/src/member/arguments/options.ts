@@ -186,7 +186,8 @@ export interface OpenOptions extends OptionalTuning {
   readonly tls?: TlsOptions | undefined;
   /**
    * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and
-   * grants. It also updates changed passwords and enables authentication. It never removes anything.
+   * grants. It also updates changed passwords and enables authentication. It revokes what an earlier `auth` has
+   * declared and this one does not.
    */
   readonly auth?: AuthOptions | undefined;
   /**
