@@ -38,5 +38,5 @@ export {
   type RetryContext,
   shouldTryOtherMember,
 } from './store/retries.js';
-export { isReopened, KEPT_STORE } from './store/stops.js';
+export { hasStoppedByItself, isReopened, KEPT_STORE } from './store/stops.js';
 export { setAsyncLocalStorage } from './store/transaction-scope.js';

@@ -23,13 +23,16 @@ const WITHOUT_MOUNTS =
 const PRELUDE = `
   import assert from 'node:assert/strict';
   import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+  import { createServer } from 'node:http';
   import { setTimeout as sleep } from 'node:timers/promises';
   import { promisify } from 'node:util';
   import { keepStore, open } from 'quorate';
   import { connect } from 'quorate/client';
   import { SessionStore } from 'quorate/express-session';
-  import { createEmitter } from 'quorate/socket.io';
+  import { createAdapter, createEmitter } from 'quorate/socket.io';
   import { testStore } from 'quorate/testing';
+  import { storageDriver } from 'quorate/unstorage';
+  import { Server } from 'socket.io';
 
   const dir = 'disk/data';
   const [warnings, runs] = [[], []];
@@ -65,7 +68,7 @@ const PRELUDE = `
 
 /** Runs the program, which must end by itself and without an error. */
 async function check(t: TestContext, program: string, wrapper: readonly string[] = []): Promise<void> {
-  const cwd = userFolder();
+  const cwd = userFolder(['socket.io']);
   t.after(() => rmSync(cwd, { recursive: true, force: true }));
   writeFileSync(path.join(cwd, 'program.mjs'), PRELUDE + program);
 
@@ -96,13 +99,10 @@ for (const shared of [false, true]) {
   );
 }
 
-test(
-  "after a stop, an adapter asks a program's own function again, but Socket.IO's does not",
-  { skip: WITHOUT_MOUNTS },
-  (t) =>
-    check(
-      t,
-      `let store = await open({ dir });
+test("after a stop, an adapter asks a program's own function again", { skip: WITHOUT_MOUNTS }, (t) =>
+  check(
+    t,
+    `let store = await open({ dir });
     const [login, emitter] = [loginAt(() => store), createEmitter(() => store)];
     await Promise.all([login('ada'), emitter.emit('news')]);
 
@@ -113,10 +113,38 @@ test(
     store = await open({ dir });
 
     await login('bob');
-    await assert.rejects(emitter.emit('news'), /the store has stopped/);
+    await emitter.emit('news');
     await store.close();`,
-      ON_SMALL_DISK,
-    ),
+    ON_SMALL_DISK,
+  ),
+);
+
+test("Socket.IO and unstorage's watch() go on in the store that is opened again", { skip: WITHOUT_MOUNTS }, (t) =>
+  check(
+    t,
+    `const getStore = keepStore('shop', () => open({ dir }));
+    const [heard, changed] = [[], []];
+    const io = new Server(createServer(), { adapter: createAdapter(getStore, { onGap: () => heard.push('gap') }) });
+    io.on('news', () => heard.push('news'));
+    const driver = storageDriver(getStore);
+    await driver.watch((_, key) => changed.push(key));
+    await io.fetchSockets();
+    await driver.setItem('before', '1');
+    await until(() => changed.length === 1);
+
+    await fillDisk(await getStore());
+    await until(() => warnings.some((text) => text.includes('ENOSPC')));
+    rmSync('disk/filler');
+    await until(() => succeeds(driver.setItem('after', '1')));
+
+    await until(() => heard.includes('gap') && changed.length > 1);
+    await createEmitter(getStore).serverSideEmit('news');
+    await until(() => heard.includes('news'));
+    assert.deepEqual([changed, await io.fetchSockets()], [['before', 'after'], []]);
+    await io.close();
+    await getStore.close();`,
+    ON_SMALL_DISK,
+  ),
 );
 
 test("an adapter never makes a program's own function open a stopped store again", { skip: WITHOUT_MOUNTS }, (t) =>
@@ -191,8 +219,7 @@ test('a directory that is moved after a full disk is not replaced by an empty st
 test('the mounted web page opens the store at its first request, and follows it', { skip: WITHOUT_MOUNTS }, (t) =>
   check(
     t,
-    `const { createServer } = await import('node:http');
-    const { expressPage } = await import('quorate/ui');
+    `const { expressPage } = await import('quorate/ui');
     const getStore = keepStore('shop', () => open({ dir }));
     const server = createServer(expressPage(getStore, { authorize: () => true })).listen(0, '127.0.0.1');
     await until(() => server.listening);

@@ -1,8 +1,9 @@
 /** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bytes, PutResult, Store } from '@quorate/api';
 import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
-import { checkStore, isReopened, KEPT_STORE } from '@quorate/api/internal';
+import { checkStore, hasStoppedByItself, isReopened, KEPT_STORE, untilAborted } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -14,6 +15,9 @@ export interface AdapterOptions {
 /** An empty prefix is refused, because an adapter's `clear()` would then delete the whole store. */
 export const ADAPTER_CHECKS: OptionChecks<AdapterOptions> = { prefix: checks.name };
 
+/** Milliseconds between attempts to get another store after a stop. */
+const REOPEN_PAUSE_MS = 1_000;
+
 export type Created = Pick<PutResult, 'created'>;
 type WriteAttempt<Result> = (store: Store) => Promise<Result>;
 
@@ -23,17 +27,19 @@ export class PrefixedStore {
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
   readonly #mayAskAgain: boolean;
+  readonly #isBackground: boolean;
   /** The store that `#store` has resolved with. */
   #opened: Store | undefined;
 
-  /** With `keepsFirstStore`, a function is not asked for another store once its first has ended. */
+  /** `isBackground` marks an adapter whose own timers make calls. They must not open a store that was closed. */
   constructor(
     source: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
     prefix: string,
-    { keepsFirstStore = false }: { readonly keepsFirstStore?: boolean } = {},
+    { isBackground = false }: { readonly isBackground?: boolean } = {},
   ) {
     this.prefix = prefix;
-    this.#mayAskAgain = typeof source === 'function' && !keepsFirstStore;
+    this.#mayAskAgain = typeof source === 'function';
+    this.#isBackground = isBackground;
     this.#open = typeof source === 'function' ? source : () => source;
     if (typeof source === 'function') return;
     const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
@@ -55,8 +61,20 @@ export class PrefixedStore {
     return this.#store;
   }
 
+  /** Waits for the end of `store`. If it has stopped by itself, resolves with the store that takes its place. */
+  async successorOf(store: Store, signal: AbortSignal): Promise<Store | undefined> {
+    await untilAborted(signal, store.closed);
+    while (this.#mayAskAgain && hasStoppedByItself(store) && !signal.aborted) {
+      const next = await this.store.catch(() => store);
+      if (next !== store) return next;
+      await sleep(REOPEN_PAUSE_MS, undefined, { ref: false });
+    }
+    return undefined;
+  }
+
   #needsAnotherStore(): boolean {
     if (!this.#mayAskAgain || this.#opened === undefined) return false;
+    if (this.#isBackground && !hasStoppedByItself(this.#opened)) return false;
     // keepStore() knows when to refuse. Another function would open the store again for a request that arrives during
     // the shutdown, or open an empty store in place of a lost directory. So the program must open it first.
     return KEPT_STORE in this.#open ? this.#opened.closed.aborted : isReopened(this.#opened);

@@ -12,8 +12,6 @@ import { ChannelRelay } from './socket.io/relay.js';
 export type { AnyEvents, Operation, SocketEmitter };
 
 const DEFAULT_PREFIX = 'socket.io/';
-/** The subscription stays with its store. After a move to another store, emit() would resolve and reach nobody. */
-const ONE_STORE = { keepsFirstStore: true };
 
 export interface SocketAdapterOptions {
   /** The beginning of the channel's name. Servers with the same prefix form one application. Default: `socket.io/`. */
@@ -30,7 +28,7 @@ export function createAdapter(
   options?: SocketAdapterOptions,
 ): (namespace: object) => Adapter {
   const { prefix = DEFAULT_PREFIX, onGap } = checks.optionsOf('createAdapter', options, CHECKS);
-  const relay = new ChannelRelay(new PrefixedStore(store, prefix, ONE_STORE), onGap);
+  const relay = new ChannelRelay(new PrefixedStore(store, prefix, { isBackground: true }), onGap);
   // A program may give the result to several servers, which are then peers of each other.
   const servers = new WeakMap<object, LocalServer>();
 
@@ -49,5 +47,5 @@ export function createEmitter<Events = AnyEvents>(
   options?: Pick<SocketAdapterOptions, 'prefix'>,
 ): SocketEmitter<Events> {
   const { prefix = DEFAULT_PREFIX } = checks.optionsOf('createEmitter', options, ADAPTER_CHECKS);
-  return emitterOf(new PrefixedStore(store, prefix, ONE_STORE), MAIN);
+  return emitterOf(new PrefixedStore(store, prefix), MAIN);
 }

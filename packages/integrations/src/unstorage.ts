@@ -76,12 +76,11 @@ export function storageDriver(
       };
       watches.add(end);
 
-      const watch = { prefix, signal: ending.signal };
       const opened = await keys.store;
-      const batches = opened.watch(watch).batches();
+      const batches = opened.watch({ prefix, signal: ending.signal }).batches();
       // The first batch says that the watch has begun, so every write after this call is reported.
-      await batches.next();
-      void forward(batches, () => opened.watch(watch).batches(), prefix, onChange);
+      const { revision = 0 } = (await batches.next()).value ?? {};
+      void forward({ store: opened, batches, revision }, keys, ending.signal, onChange);
       return end;
     },
     dispose() {
@@ -90,31 +89,48 @@ export function storageDriver(
   };
 }
 
-type Batches = AsyncIterable<WatchBatch>;
+interface RunningWatch {
+  readonly store: Store;
+  readonly batches: AsyncIterable<WatchBatch>;
+  /** The revision up to which all changes are reported. */
+  readonly revision: number;
+}
 
 /**
- * Reports changes until the watch ends. After a compaction or a restore it opens a new watch, because unstorage has no
- * event for a gap.
+ * Reports changes until the watch ends, and goes on in a store that is opened again. After a compaction or a restore it
+ * opens a new watch, because unstorage has no event for a gap.
  */
-async function forward(first: Batches, reopen: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
-  for (let batches = first; ; batches = reopen()) {
+async function forward(
+  { store, batches, revision }: RunningWatch,
+  keys: PrefixedStore,
+  signal: AbortSignal,
+  onChange: OnChange,
+): Promise<void> {
+  const { prefix } = keys;
+  for (;;) {
     try {
-      for await (const { events } of batches) {
-        for (const { type, keyValue } of events) {
+      for await (const batch of batches) {
+        for (const { type, keyValue } of batch.events) {
           const key = keyValue.key.toString().slice(prefix.length);
           // A listener runs outside this loop, so that what it throws cannot end the watch.
           queueMicrotask(() => onChange(type === 'put' ? 'update' : 'remove', key));
         }
+        revision = batch.revision;
       }
       return;
     } catch (error) {
       const { code, kind, message, cause, etcdName } = error as StoreError & { readonly etcdName?: string };
-      if (code === 'compacted' || etcdName === 'ClusterIdMismatch') continue;
-      // Only a store that has stopped by itself gives a cause.
-      if (kind !== 'cancelled' && (code !== 'stopped' || cause !== undefined)) {
-        process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
+      if (code === 'compacted' || etcdName === 'ClusterIdMismatch') {
+        batches = store.watch({ prefix, signal }).batches();
+        continue;
       }
-      return;
+
+      // Only a store that has stopped by itself gives a cause.
+      if (kind === 'cancelled' || (code === 'stopped' && cause === undefined)) return;
+      process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
+      const next = code === 'stopped' ? await keys.successorOf(store, signal) : undefined;
+      if (next === undefined) return;
+      [store, batches] = [next, next.watch({ prefix, signal, startRevision: revision + 1 }).batches()];
     }
   }
 }

@@ -2,12 +2,17 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Channel, Store } from '@quorate/api';
-import { onAbort } from '@quorate/api/common';
 import type { PrefixedStore } from '../prefixed-store.js';
 import { decode, encode, type ServerMessage } from './messages.js';
 
 const RETRY_MS = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
+
+interface Subscriber {
+  receive(message: ServerMessage): void;
+  /** Called with each store, before the subscription to it. */
+  onStore(store: Store): void;
+}
 
 export function channelOf(store: Store, prefix: string): Channel<string | Uint8Array, Buffer> {
   return store.channel(`${prefix}events`);
@@ -16,6 +21,7 @@ export function channelOf(store: Store, prefix: string): Channel<string | Uint8A
 export class ChannelRelay {
   readonly #source: PrefixedStore;
   readonly #onGap: () => unknown;
+  readonly #onError = (error: unknown): void => this.warn('could not receive from the other servers', error);
   readonly #warnedAtMs = new Map<string, number>();
   #flushed: Promise<unknown> = Promise.resolve();
 
@@ -46,28 +52,28 @@ export class ChannelRelay {
     return sent;
   }
 
-  /** Resolves when the subscription is live, or `signal` has ended it. */
-  async subscribe(receive: (message: ServerMessage) => void, signal: AbortSignal): Promise<void> {
-    const onError = (error: unknown): void => this.warn('could not receive from the other servers', error);
-    const deliver = (bytes: Buffer): void => receive(decode(bytes) as ServerMessage);
+  /** Resolves when the subscription is live, or `signal` has ended it. It moves to a store that is opened again. */
+  async subscribe(subscriber: Subscriber, signal: AbortSignal, isLate: boolean = false): Promise<void> {
+    const deliver = (bytes: Buffer): void => subscriber.receive(decode(bytes) as ServerMessage);
+    const options = { signal, onError: this.#onError, onGap: this.#onGap };
 
-    for (let isLate = false; !signal.aborted; isLate = true) {
+    for (let store: Store | undefined; !signal.aborted; isLate = true) {
       try {
-        const channel = channelOf(await this.#source.store, this.#source.prefix);
-        await channel.subscribe(deliver, { signal, onError, onGap: this.#onGap });
-        if (isLate) Promise.resolve().then(this.#onGap).catch(onError);
+        const current = await this.#source.store;
+        if (current !== store) subscriber.onStore((store = current));
+        await channelOf(current, this.#source.prefix).subscribe(deliver, options);
+        if (isLate) this.reportGap();
+        void this.#source.successorOf(current, signal).then((next) => next && this.subscribe(subscriber, signal, true));
         return;
       } catch (error) {
-        if (!signal.aborted) onError(error);
+        if (!signal.aborted) this.#onError(error);
         await sleep(RETRY_MS, undefined, { ref: false });
       }
     }
   }
 
-  /** Calls `listener` when the program closes the store, unless `signal` is aborted first. */
-  async onStoreClosing(listener: () => void, signal: AbortSignal): Promise<void> {
-    const store = await this.#source.store.catch(() => undefined);
-    onAbort(signal, onAbort(store?.closing, listener));
+  reportGap(): void {
+    Promise.resolve().then(this.#onGap).catch(this.#onError);
   }
 
   async hasTestStore(): Promise<boolean> {

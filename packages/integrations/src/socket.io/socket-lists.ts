@@ -1,13 +1,14 @@
-/** Carries the response to fetchSockets(). A large list travels compressed and in parts, because a write is limited. */
+/** Carries the response to fetchSockets(). A list travels compressed, encrypted, and in parts that each fit a write. */
 import { deflateSync, inflateSync } from 'node:zlib';
 import { decode, encode, type MessageData } from './messages.js';
+import type { Sealer } from './sealing.js';
 
 /** Maximum size of one server's list as JSON. The limit keeps one call from replacing the store's whole history. */
 const LIST_MIB_MAX = 32;
 const LIST_BYTES_MAX = LIST_MIB_MAX * 2 ** 20;
 const PART_BYTES_MAX = 256 * 1024;
-/** Size as JSON above which a list is compressed. Each list takes room in the store's history. */
-const PLAIN_BYTES_MAX = 4 * 1024;
+/** Size as JSON above which compression is worth its time. Each list takes room in the store's history. */
+const SHORT_BYTES_MAX = 4 * 1024;
 
 export interface LocalSocket {
   readonly id: string;
@@ -21,8 +22,11 @@ export function detailsOf({ id, handshake, rooms, data }: LocalSocket): object {
   return { id, handshake: { ...handshake, sessionStore: undefined }, rooms: [...rooms], data };
 }
 
-/** Returns the responses that carry a list, or one that says why the list cannot travel. */
-export function responsesOf(sockets: unknown[]): readonly MessageData[] {
+/**
+ * Returns the responses that carry a list, or one that says why the list cannot travel. `requester` is the public key
+ * of the server that asks, which one of the previous release lacks.
+ */
+export function responsesOf(sockets: unknown[], sealer: Sealer, requester?: string): readonly MessageData[] {
   let json: Buffer;
   try {
     json = Buffer.from(encode(sockets));
@@ -30,7 +34,6 @@ export function responsesOf(sockets: unknown[]): readonly MessageData[] {
     return [{ error: `cannot encode its sockets: ${String(error)}` }];
   }
 
-  if (json.length <= PLAIN_BYTES_MAX) return [{ sockets }];
   if (json.length > LIST_BYTES_MAX) {
     const size = `${sockets.length} matching sockets of ${Math.ceil(json.length / 2 ** 20)} MiB`;
     return [
@@ -38,19 +41,23 @@ export function responsesOf(sockets: unknown[]): readonly MessageData[] {
     ];
   }
 
-  const packed = deflateSync(json, { level: 1 });
+  const isShort = json.length <= SHORT_BYTES_MAX;
+  if (isShort && requester === undefined) return [{ sockets }];
+  const plain = isShort ? json : deflateSync(json, { level: 1 });
+  const packed = requester === undefined ? plain : sealer.seal(plain, requester);
   const count = Math.ceil(packed.length / PART_BYTES_MAX);
   return Array.from({ length: count }, (_, at) => ({
     part: packed.subarray(at * PART_BYTES_MAX, (at + 1) * PART_BYTES_MAX),
     hasMore: at < count - 1,
+    ...(requester !== undefined && { publicKey: sealer.publicKey, isShort }),
   }));
 }
 
 /** Returns a function that adds the sockets of each server's responses to `all`. */
-export function collectInto(all: unknown[]): (data: MessageData, from: string) => void {
+export function collectInto(all: unknown[], sealer: Sealer): (data: MessageData, from: string) => void {
   const partsByServer = new Map<string, Buffer[]>();
 
-  return ({ sockets = [], part, hasMore, error }, from) => {
+  return ({ sockets = [], part, hasMore, error, publicKey, isShort }, from) => {
     if (error !== undefined) throw new Error(`fetchSockets() failed, because another server ${error}`);
     for (const socket of sockets) all.push(socket);
     if (part === undefined) return;
@@ -58,8 +65,9 @@ export function collectInto(all: unknown[]): (data: MessageData, from: string) =
     const parts = [...(partsByServer.get(from) ?? []), part];
     partsByServer.set(from, parts);
     if (hasMore === true) return;
-    // The checksum of the compressed list also reveals a part that a gap has swallowed.
-    const json = inflateSync(Buffer.concat(parts), { maxOutputLength: LIST_BYTES_MAX });
+    // Both the decryption and the decompression reveal a part that a gap has swallowed.
+    const plain = publicKey === undefined ? Buffer.concat(parts) : sealer.unseal(Buffer.concat(parts), publicKey);
+    const json = isShort === true ? plain : inflateSync(plain, { maxOutputLength: LIST_BYTES_MAX });
     for (const socket of decode(json) as unknown[]) all.push(socket);
   };
 }

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
+import { inflateSync } from 'node:zlib';
 import { Client, ClientStore, connect } from '@quorate/client';
 import { testStore } from '@quorate/replica/test-store';
-import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { Server } from 'socket.io';
 import { createAdapter } from '../../src/socket.io.js';
 import { storeForUser } from '../stores.js';
@@ -145,6 +146,53 @@ test('onGap is called when broadcasts may have been missed, and later broadcasts
   a.io.emit('said', 'later');
   await hears(b, ['later']);
   assert.deepEqual([onGap.mock.callCount(), count(/may have missed/)], [1, 1]);
+});
+
+test('a list of sockets leaves no secret in the history, whether it is short or long', async (t) => {
+  const { store, a, b } = await twoSites(t);
+  const [socket] = a.io.sockets.sockets.values();
+  for (const padding of ['', 'x'.repeat(5_000)]) {
+    Object.assign(socket?.data, { token: 'a-secret', padding });
+    const found = (await b.io.fetchSockets()).find(({ id }) => id === socket?.id);
+    assert.deepEqual(found?.data, { token: 'a-secret', padding });
+  }
+
+  await store.kv.put('socket.io/end', '');
+  let parts = 0;
+  for await (const { keyValue } of store.watch({ prefix: 'socket.io/', startRevision: 1 })) {
+    if (String(keyValue.key) === 'socket.io/end') break;
+    assert.doesNotMatch(String(keyValue.value), /a-secret/);
+    for (const [, base64 = ''] of String(keyValue.value).matchAll(/"part":"\\u0000([^"]+)"/g)) {
+      parts += 1;
+      assert.ok(!Buffer.from(base64, 'base64').includes('a-secret'));
+      assert.throws(() => inflateSync(Buffer.from(base64, 'base64')));
+    }
+  }
+  assert.equal(parts, 2);
+});
+
+test('the other server calls onGap if etcd has lost a broadcast', { skip: skipWithoutEtcd() }, async (t) => {
+  warningsOf(t);
+  const servers = await EtcdServers.start({ command: ['etcd'] });
+  const [own, other] = [await connect(servers.endpoints), await connect(servers.endpoints)];
+  t.after(() => Promise.all([own.close(), other.close()]).then(() => servers.stop()));
+  const onGap = t.mock.fn();
+  const [a, b] = [await site(t, own), await site(t, other, { onGap })];
+  await met(a, b);
+
+  a.io.emit('said', 'x'.repeat(2 ** 21));
+  a.io.emit('said', 'small');
+  await hears(b, ['small']);
+  assert.equal(onGap.mock.callCount(), 0);
+
+  // The frozen server never reads the write, and its end leaves the outcome unknown.
+  servers.signal(0, 'SIGSTOP');
+  a.io.emit('said', 'lost');
+  await waitUntil(() => a.heard.includes('lost'));
+  await servers.kill(0);
+  servers.run(0);
+  await waitUntil(() => onGap.mock.callCount() > 0, 'the gap is reported');
+  await Promise.all([a.io.close(), b.io.close()]);
 });
 
 test('broadcasts within one server work while the store is down, at startup or later', async (t) => {
