@@ -11,8 +11,15 @@ app.post('/welcome/:name', async (request, response) => {
 });
 const server = app.listen(3000);
 
+function stop() {
+  server.closeAllConnections();
+  void store.close().then(() => process.exit());
+}
 for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.on(signal, () => server.close(() => void store.close().then(() => process.exit())));
+  process.on(signal, () => {
+    server.close(stop);
+    setTimeout(stop, 5_000); // a proxy or a stream may keep its connection for ever
+  });
 }
 
 // This call comes last, because it returns only when the worker has stopped.

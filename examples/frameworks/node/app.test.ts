@@ -1,16 +1,19 @@
 import assert from 'node:assert/strict';
-import { afterEach, beforeEach, test } from 'node:test';
+import { after, beforeEach, test } from 'node:test';
 import { keepStore } from 'quorate';
 import { testStore } from 'quorate/testing';
 import request from 'supertest';
-import { app } from './app.ts';
 import { getStore } from './store.ts';
 
+// The application may ask for its store as it loads, so it is imported only after this call.
+keepStore('shop', () => testStore());
+const { app } = await import('./app.ts');
+
 beforeEach(async () => {
-  const getTestStore = keepStore('shop', () => testStore());
-  await getTestStore();
+  await getStore.close(); // keepStore() would keep an open store
+  keepStore('shop', () => testStore());
 });
-afterEach(() => getStore.close());
+after(() => getStore.close());
 
 test('a visit queues a mail', async () => {
   await request(app).get('/visit').expect(200);

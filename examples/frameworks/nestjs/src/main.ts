@@ -14,3 +14,7 @@ const app = await NestFactory.create(AppModule);
 app.enableShutdownHooks();
 await app.listen(process.env.PORT ?? 3000, process.env.HOST ?? 'localhost');
 getStore.start();
+
+const stop = () => getStore.close().then(() => process.exit());
+// A proxy or a stream may keep its connection, and so delay the shutdown hook.
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => setTimeout(stop, 5_000));

@@ -9,6 +9,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { emptyProject, run } from '../package/application.js';
+import { checkHeldConnection } from './held-connections.js';
 import { checkReload } from './pm2.js';
 import { addProbes, jobsFileOf, replaceIn } from './probes.js';
 import { install, OFFLINE, PROJECTS, type Project, setVersion } from './projects.js';
@@ -191,6 +192,11 @@ for (const project of PROJECTS.filter(({ name }) => selected?.includes(name) ?? 
     );
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       await t.test(`${signal} lets a job finish, and the process ends`, (t) => checkSignal(t, project, folder, signal));
+    }
+    for (const holder of ['a proxy', 'a stream'] as const) {
+      await t.test(`the process ends although ${holder} keeps its connection`, (t) =>
+        checkHeldConnection(t, project, folder, environment(t), holder),
+      );
     }
     await t.test('a reload under pm2 cuts off no job', (t) => checkReload(t, project, folder, production(t)));
 
