@@ -26,10 +26,10 @@ export interface Program {
 export type Probe = (other: Store) => Promise<unknown>;
 
 const LONG_TTL_MS = 60_000;
+const CACHE_READ_INTERVAL_MS = 50;
 
 function nameOf(error: unknown): string {
-  const { code, message, cause } = error as StoreError;
-  if (message.includes('cluster ID mismatch')) return 'cluster ID mismatch';
+  const { code, cause } = error as StoreError;
   const hasCause = [error, cause].some((one) => /open it again: this member is stopping \w+/.test(String(one)));
   return hasCause ? `${code} with the cause` : code;
 }
@@ -90,8 +90,16 @@ export const CALLS = {
     return probeOf(latest, (other, value) => other.kv.put(name, value));
   },
 
-  async cache({ store, name, signal }) {
+  async cache({ store, name, signal, learn, after }) {
     const cache = await store.cache({ prefix: name, signal });
+    const reader = setInterval(() => {
+      try {
+        cache.has('/key');
+      } catch (error) {
+        learn(`throws ${nameOf(error)}`);
+      }
+    }, CACHE_READ_INTERVAL_MS);
+    after(() => clearInterval(reader));
     return probeOf(
       () => String(cache.get('/key')),
       (other, value) => other.kv.put(`${name}/key`, value),

@@ -77,7 +77,7 @@ const ABORTED: Cells = {
 const STOPPED: Cells = {
   watch: 'rejects stopped with the cause',
   follow: 'rejects stopped with the cause',
-  cache: 'warns',
+  cache: 'throws stopped with the cause',
   lease: 'signal lock-lost with the cause',
   lock: 'signal stopped with the cause',
   semaphore: 'signal stopped with the cause',
@@ -111,7 +111,7 @@ const COMPACTED: Cells = {
 
 const OTHER_DATA: Cells = {
   ...COMPACTED,
-  watch: 'rejects cluster ID mismatch',
+  watch: 'rejects cluster-changed',
   lease: 'signal lock-lost',
   lock: 'signal lock-lost',
   semaphore: 'signal lock-lost',
@@ -229,8 +229,6 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
   const { store, other } = opened;
   const prefix = `app/${sceneCount++}/`;
   const nameOf = (call: CallName): string => prefix + call;
-  // A watch notices an empty store with the old cluster id only while that store's revision is lower.
-  await Promise.all(Array.from({ length: 500 }, () => other.kv.put('filler', '')));
 
   const calls = Object.keys(CALLS) as CallName[];
   const news = new Map(calls.map((call) => [call, new Set<string>()]));
