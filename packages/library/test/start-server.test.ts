@@ -30,7 +30,7 @@ for (const debug of ['false', 'true']) {
 }
 
 for (const takesStopped of [false, true]) {
-  test(`a worker at a server's member ${takesStopped ? 'ends if the program takes' : 'fails unless the program takes'} \`stopped\``, async (t) => {
+  test(`a worker at a server's member fails at a stop, ${takesStopped ? 'with' : 'without'} a listener for \`stopped\``, async (t) => {
     const raftStoreDir = mkdtempSync(path.join(tmpdir(), 'quorate-start-'));
     const server = await startServer(await configOf({ raftStoreDir }));
     t.after(async () => {
@@ -45,8 +45,8 @@ for (const takesStopped of [false, true]) {
     Object.assign(store.door.rights(), { apply: () => assert.fail('the store is broken') });
     store.kv.create('a', 'b').catch(() => {});
 
-    if (stopped === false) await assert.rejects(working, /the store is broken/);
-    else assert.match(String((await Promise.all([stopped, working]))[0]), /the store is broken/);
+    await assert.rejects(working, /the store is broken/);
+    if (stopped !== false) assert.match(String(await stopped), /the store is broken/);
   });
 }
 

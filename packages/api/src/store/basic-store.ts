@@ -47,8 +47,8 @@ export class BasicStore {
   readonly defaultDeadlineMs: number;
   /** Callbacks with which close() waits for the adapters' writes. A method would fail in a Proxy. @internal */
   readonly flushes: Set<() => Promise<void>> = new Set();
-  /** Names of the running schedules. A process's shared stores of one directory have the same set. @internal */
-  scheduleNames: Set<string> = new Set();
+  /** Each running schedule's functions, by name. A process's shared stores of a directory have one map. @internal */
+  runningSchedules: Map<string, readonly unknown[]> = new Map();
   readonly #backend: Backend;
   readonly #writes: Writes;
   readonly #draining = new AbortController();

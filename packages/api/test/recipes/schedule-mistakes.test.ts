@@ -26,7 +26,7 @@ for (const [running, pattern, timeZone, cause] of [
       store.schedule('a', pattern, () => {}, { timeZone }),
       { kind: 'invalid', message: cause },
     );
-    assert.deepEqual([...store.scheduleNames], [running]);
+    assert.deepEqual([...store.runningSchedules.keys()], [running]);
     await store.close();
   });
 }
@@ -42,7 +42,7 @@ test('reusing the name of a stopped schedule is allowed', async () => {
   await start(store, 'once', '0 1 0 1 1 * 2130');
   await store.clock.advance(120_000);
   await start(store, 'once', DAILY);
-  assert.deepEqual([...store.scheduleNames], ['a', 'once']);
+  assert.deepEqual([...store.runningSchedules.keys()], ['a', 'once']);
   for (const one of stores) await one.close();
 });
 
@@ -51,7 +51,7 @@ test('a question mark in a day field is allowed', async () => {
   for (const [at, pattern] of ['0 3 ? * *', '0 3 * * ?', '0 0 3 ? * *', '0 0 3 * * ?', '0 0 3 * * ? *'].entries()) {
     await start(store, `s${at}`, pattern);
   }
-  assert.equal(store.scheduleNames.size, 5);
+  assert.equal(store.runningSchedules.size, 5);
   await store.close();
 });
 
@@ -72,4 +72,14 @@ test('the warning of a missed run has no stack', async (t) => {
   await start(store, 'a', DAILY);
   assert.match(String(mock.calls[0]?.arguments[0]), /^.*missed its run.*$/);
   await store.close();
+});
+
+test('one function may run twice under one name, and each time runs once', async (t) => {
+  const store = testStore();
+  const work = t.mock.fn();
+  const running = [1, 2].map(() => store.schedule('a', DAILY, work));
+  await store.clock.advance(86_400_000);
+  await store.close();
+  await Promise.all(running);
+  assert.deepEqual([work.mock.callCount(), store.runningSchedules.size], [1, 0]);
 });

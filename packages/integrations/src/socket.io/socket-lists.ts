@@ -44,7 +44,8 @@ export function responsesOf(sockets: unknown[], sealer: Sealer, requester?: stri
   const isShort = json.length <= SHORT_BYTES_MAX;
   if (isShort && requester === undefined) return [{ sockets }];
   const plain = isShort ? json : deflateSync(json, { level: 1 });
-  const packed = requester === undefined ? plain : sealer.seal(plain, requester);
+  // JSON.stringify() would first turn a Buffer into an array of numbers.
+  const packed = new Uint8Array(requester === undefined ? plain : sealer.seal(plain, requester));
   const count = Math.ceil(packed.length / PART_BYTES_MAX);
   return Array.from({ length: count }, (_, at) => ({
     part: packed.subarray(at * PART_BYTES_MAX, (at + 1) * PART_BYTES_MAX),
@@ -55,7 +56,7 @@ export function responsesOf(sockets: unknown[], sealer: Sealer, requester?: stri
 
 /** Returns a function that adds the sockets of each server's responses to `all`. */
 export function collectInto(all: unknown[], sealer: Sealer): (data: MessageData, from: string) => void {
-  const partsByServer = new Map<string, Buffer[]>();
+  const partsByServer = new Map<string, Uint8Array[]>();
 
   return ({ sockets = [], part, hasMore, error, publicKey, isShort }, from) => {
     if (error !== undefined) throw new Error(`fetchSockets() failed, because another server ${error}`);

@@ -17,7 +17,7 @@ import type { SharedStore } from './types.js';
 const NO_LIMIT = 2 ** 31 - 1;
 
 /** Key of a global with each directory's running schedules. A hot reload may load this module again too. */
-const SCHEDULE_NAMES = Symbol.for('quorate.scheduleNames');
+const RUNNING_SCHEDULES = Symbol.for('quorate.runningSchedules');
 
 class AttachedStore extends ClientStore implements SharedStore {
   readonly #attachment: Attachment;
@@ -65,13 +65,16 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   });
 
   const store = new AttachedStore(client, attachment);
-  store.scheduleNames = scheduleNamesOf(options.dir);
+  store.runningSchedules = runningSchedulesOf(options.dir);
   return store;
 }
 
-function scheduleNamesOf(dir: string): Set<string> {
-  const directories = ((globalThis as { [SCHEDULE_NAMES]?: Map<string, Set<string>> })[SCHEDULE_NAMES] ??= new Map());
-  const names = directories.get(dir) ?? new Set<string>();
+type Schedules = AttachedStore['runningSchedules'];
+
+function runningSchedulesOf(dir: string): Schedules {
+  const directories = ((globalThis as { [RUNNING_SCHEDULES]?: Map<string, Schedules> })[RUNNING_SCHEDULES] ??=
+    new Map());
+  const names = directories.get(dir) ?? new Map();
   directories.set(dir, names);
   return names;
 }
