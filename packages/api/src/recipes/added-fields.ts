@@ -22,8 +22,8 @@ export type RunSchema = (input: unknown) => Promise<unknown>;
 const REFUSED = Symbol('refused');
 
 /**
- * For each schema, whether a missing field's path has a default that can be stored. The probe that finds out costs as much as the
- * rest of a write.
+ * For each schema, whether the missing field at a path has a default that can be stored. The probe that finds out costs
+ * as much as the rest of a write.
  */
 const defaultPaths = new WeakMap<object, Map<string, boolean>>();
 /** A limit, because the names in a record are data. */

@@ -24,10 +24,10 @@ export interface Codec<Input, Output> {
    */
   checkRewrite?(stored: Uint8Array | undefined, next: string, old: () => Promise<unknown>): void | Promise<void>;
   /** Runs the callback of an update, in a codec that hides a part of the stored value from the callback. */
-  update?(stored: Uint8Array | undefined, old: Output, change: Change<Input, Output>): Promise<Updated<Output>>;
+  update?(stored: Uint8Array | undefined, old: Output, change: UpdateCallback<Input, Output>): Promise<Updated<Output>>;
 }
 
-export type Change<Input, Output> = (old: Output) => Input | PromiseLike<Input>;
+export type UpdateCallback<Input, Output> = (old: Output) => Input | PromiseLike<Input>;
 
 /** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
 export interface Updated<Output> {

@@ -23,7 +23,16 @@ import {
   type PutResult,
 } from '../store/kv-options.js';
 import { hasLifetime, op } from '../store/operations.js';
-import { asBytes, asJson, asText, type Change, type Codec, type Schema, schemaCodec, type Updated } from './codecs.js';
+import {
+  asBytes,
+  asJson,
+  asText,
+  type Codec,
+  type Schema,
+  schemaCodec,
+  type UpdateCallback,
+  type Updated,
+} from './codecs.js';
 import { follow, isSameWrite } from './follow.js';
 import { callHook, warn } from './retry.js';
 
@@ -219,7 +228,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  async #applyChange(found: KeyValue | undefined, change: Change<Input, Output>): Promise<Updated<Output>> {
+  async #applyChange(found: KeyValue | undefined, change: UpdateCallback<Input, Output>): Promise<Updated<Output>> {
     const old = await this.#decode(found);
     if (old === undefined) {
       const advice = 'write a value first, or pass { initial } where you define the value';

@@ -1,6 +1,6 @@
 /**
- * Tests which calls in a transaction's function cause a warning or are refused. transact-contract.ts has the mistakes that stop a
- * transaction.
+ * Tests which calls in a transaction's function cause a warning or are refused. transact-contract.ts has the other
+ * mistakes that stop a transaction.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
