@@ -119,8 +119,8 @@ async function forward(
       }
       return;
     } catch (error) {
-      const { code, kind, message, cause, etcdName } = error as StoreError & { readonly etcdName?: string };
-      if (code === 'compacted' || etcdName === 'ClusterIdMismatch') {
+      const { code, kind, message, cause } = error as StoreError;
+      if (code === 'compacted' || code === 'cluster-changed') {
         batches = store.watch({ prefix, signal }).batches();
         continue;
       }

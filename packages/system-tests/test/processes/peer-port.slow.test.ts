@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { crc32 } from 'node:zlib';
 import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { Machines, WITHOUT_MACHINES } from '../first-day/machines.js';
 import { serveCommand } from './support.js';
 
 const WARNING = 'anybody who reaches the peer port can bypass authentication';
@@ -40,8 +41,15 @@ test('the peer port requires connections to authenticate when a join token is se
   assert.ok(!member.logText(100).includes(WARNING));
 });
 
-test('a member with authentication enabled warns if it has no join token or certificates', async (t) => {
-  const member = await start(t, {});
-  assert.equal(await queried(member), 'QRT4');
-  await waitUntil(() => member.logText(100).includes(WARNING), 'the member warns');
+test('the peer port needs no authentication on loopback', async (t) => {
+  assert.equal(await queried(await start(t, {})), 'QRT4');
+});
+
+test('a member beyond loopback warns while its join token is optional', { skip: WITHOUT_MACHINES }, async (t) => {
+  const server = (await Machines.create(t, ['server'])).start(
+    0,
+    `exec env QUORATE_ROOT_PASSWORD=a-good-password QUORATE_JOIN_TOKEN=sixteen-characters QUORATE_JOIN_TOKEN_PROOF=optional \\
+      quorate serve --name a --data-dir data --listen 10.0.0.1:2379 --peer-listen 10.0.0.1:2380 --bootstrap`,
+  );
+  await waitUntil(() => server.output.includes(WARNING), 'the member warns', { evidence: () => server.output });
 });
