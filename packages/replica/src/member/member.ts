@@ -120,8 +120,7 @@ async function openIn(
   );
   const { identity, peers, recovered, isListed } = booted;
 
-  const isStatic = cluster !== undefined;
-  const starting = { dir: directory.path, listen, peerAddress, transport, isStatic };
+  const starting = { dir: directory.path, listen, peerAddress, transport, isStatic: cluster !== undefined };
   const recordStart = await refuseUnsafeStart(booted, usersRefusal, starting);
 
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
@@ -139,7 +138,7 @@ async function openIn(
       memberId,
       peers,
       instance,
-      directoryOfGivenId: isStatic || isListed ? instance : undefined,
+      directoryOfGivenId: starting.isStatic || isListed ? instance : undefined,
       faulted: deferredErrorHandler(onFault),
       listen,
       alsoListen,
@@ -154,10 +153,7 @@ async function openIn(
     times,
   );
   // A member that stops, or whose disk is full, keeps its earlier record.
-  member
-    .ready()
-    .then(recordStart)
-    .catch(() => {});
+  void Promise.allSettled([member.ready().then(recordStart)]);
   return member;
 }
 

@@ -168,8 +168,9 @@ test('a member without a quorum, or a closed store, leaves the earlier file as i
   await stores[0]?.close();
   writeFileSync(file, 'earlier');
 
-  for (const store of stores)
+  for (const store of stores) {
     await assert.rejects(store.saveSnapshot(file, OVERWRITE), { name: /^(Quorate|Store)Error$/ });
+  }
   assert.equal(readFileSync(file, 'utf8'), 'earlier');
 });
 

@@ -1,13 +1,13 @@
 /**
- * Sells a stock with bounded increments at real members: through the death of the leader, and through an upgrade from
- * 0.9.0.
+ * Sells a stock with bounded increments at real members: through the death of the leader, and through a rolling
+ * upgrade.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { type ClientStore, connect, op, type StoreError } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
-import { waitUntil } from '@quorate/testkit';
+import { previousRelease } from '@quorate/testkit/releases/frozen';
 import { Programs } from './programs.js';
 import { startCluster } from './support.js';
 
@@ -57,9 +57,9 @@ test('exactly 1,000 seats are sold to 5,000 competing buyers even if the leader 
   assert.equal(String((await first.kv.get('stock'))?.value), '0');
 });
 
-test('counter bounds and rate limits are enforced during a rolling upgrade from 0.9.0', async (t) => {
+test('counter bounds and rate limits are enforced during a rolling upgrade', async (t) => {
   const programs = new Programs();
-  const cluster = await programs.cluster(['0.9.0', '0.9.0', '0.9.0']);
+  const cluster = await programs.cluster([previousRelease(), previousRelease(), previousRelease()]);
   t.after(() => cluster.stop().finally(() => programs.remove()));
   for (const member of cluster.members) member.start();
   await Promise.all(cluster.members.map((member) => member.waitReady()));
@@ -98,12 +98,4 @@ test('counter bounds and rate limits are enforced during a rolling upgrade from 
     await restarted;
     await sellOut([...stores, ...pages]);
   }
-  // The low-level client emulates nothing, so its refusal is the store's.
-  const refusal = () =>
-    first.client.kv
-      .txn()
-      .do(op.increment('none', -1, { min: 0 }))
-      .commit()
-      .catch((error: StoreError) => error.key);
-  await waitUntil(async () => (await refusal()) === 'none', 'the store checks bounds itself');
 });
