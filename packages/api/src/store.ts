@@ -153,8 +153,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /**
    * Resolves when `count` processes have reached the barrier. To leave the barrier, call release() on the result.
    *
-   * In a loop, use a new name for each iteration. A barrier stays open after the processes have passed, so a fast
-   * process could pass the same barrier again without waiting.
+   * After a release, this store's next call waits for `count` new arrivals, so one name serves all steps of a loop.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return (

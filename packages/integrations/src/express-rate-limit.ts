@@ -23,6 +23,8 @@ export interface ClientHits {
 }
 
 const checkWindowMs = checks.ttlMs(1);
+/** For each store, or function that returns one, the window of each prefix in milliseconds. */
+const windowsByStore = new WeakMap<object, Map<string, number>>();
 
 /**
  * Counts the requests of express-rate-limit across processes:
@@ -31,6 +33,7 @@ const checkWindowMs = checks.ttlMs(1);
 export class RateLimitStore {
   readonly prefix: string;
   readonly #keys: PrefixedStore;
+  readonly #windows: Map<string, number>;
   #windowMs = 60_000;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options: RateLimitStoreOptions) {
@@ -40,10 +43,14 @@ export class RateLimitStore {
     }
     this.prefix = prefix;
     this.#keys = new PrefixedStore(store, this.prefix);
+    this.#windows = windowsByStore.get(store) ?? new Map();
+    windowsByStore.set(store, this.#windows);
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = Math.ceil(checkWindowMs('windowMs', windowMs));
+    if (!this.#windows.has(this.prefix)) this.#windows.set(this.prefix, this.#windowMs);
+    this.#requireOneWindow();
   }
 
   async get(client: string): Promise<ClientHits | undefined> {
@@ -53,6 +60,8 @@ export class RateLimitStore {
   }
 
   async increment(client: string): Promise<ClientHits> {
+    // express-rate-limit only logs an error of init(), and goes on.
+    this.#requireOneWindow();
     const [hits, ends] = this.#keysOf(client);
     const ttlMs = this.#windowMs;
     const begin = op.txn([when.absent(hits)], [op.put(ends, String(Date.now() + ttlMs), { ttlMs })]);
@@ -71,6 +80,12 @@ export class RateLimitStore {
 
   async resetAll(): Promise<void> {
     await this.#change(...this.#keysOf('').map((prefix) => op.delete({ prefix })));
+  }
+
+  /** The shorter of two windows would end the count of the longer one. */
+  #requireOneWindow(): void {
+    if ((this.#windows.get(this.prefix) ?? this.#windowMs) === this.#windowMs) return;
+    throw invalid(`two limiters with different windows have the prefix ${this.prefix}: give each its own prefix`);
   }
 
   #keysOf(client: string): readonly [string, string] {

@@ -48,3 +48,15 @@ test('a limiter without a prefix is refused, because it would share the counts o
     assert.throws(() => new RateLimitStore(store, options as never), { kind: 'invalid', message: /\{ prefix: / });
   }
 });
+
+test('a prefix is refused for a second window, which would end the count of the first', async (t) => {
+  const store = storeForUser(t, 'rate-limit/');
+  const limiter = () => new RateLimitStore(store, { prefix: 'rate-limit/' });
+  const [hourly, same, short] = [limiter(), limiter(), limiter()];
+  for (const one of [hourly, same]) one.init({ windowMs: 3_600_000 });
+
+  const refusal = { kind: 'invalid', message: /give each its own prefix/ };
+  assert.throws(() => short.init({ windowMs: 1_000 }), refusal);
+  await assert.rejects(short.increment('a'), refusal);
+  assert.equal((await same.increment('a')).totalHits, 1);
+});

@@ -18,6 +18,7 @@ export type JsonOutput<Type> = 0 extends 1 & Type
 /** The type that a write takes without a schema. Each `Date` may also be the `string` that a read has returned. */
 export type JsonInput<Type> =
   | Type
+  | JsonOutput<Type>
   | (Type extends PlainJson
       ? never
       : Type extends { toJSON(): infer Json }
@@ -46,7 +47,7 @@ function describeUnserializable(original: unknown, value: unknown): string | und
   if (typeof value !== 'object') return undefined;
   if (ArrayBuffer.isView(original)) return "bytes; pass them as text, such as buffer.toString('base64')";
   if (SERIALIZABLE.has(tagOf(value))) return undefined;
-  return Object.keys(value).length === 0 ? `of type ${tagOf(value)}` : undefined;
+  return Object.keys(value).length === 0 ? `of type ${tagOf(value)}; pass an array or a plain object` : undefined;
 }
 
 function strictReplacer(this: Readonly<Record<string, unknown>>, field: string, value: unknown): unknown {

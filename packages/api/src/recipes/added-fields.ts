@@ -21,52 +21,18 @@ export type RunSchema = (input: unknown) => Promise<unknown>;
 
 const REFUSED = Symbol('refused');
 
-/**
- * For each schema, whether the missing field at a path has a default that can be stored. The probe that finds out costs
- * as much as the rest of a write.
- */
-const defaultPaths = new WeakMap<object, Map<string, boolean>>();
-/** A limit, because the names in a record are data. */
-const DEFAULT_PATHS_MAX = 1_000;
-
 /** Returns the JSON with the schema's defaults, because a default such as a random id would differ at each read. */
-export function withDefaults(
-  schema: object,
-  run: RunSchema,
-  value: unknown,
-  checked: Checked,
-): string | Promise<string> {
+export async function withDefaults(run: RunSchema, value: unknown, checked: Checked): Promise<string> {
   const { json, output } = checked;
   if (!mayLackField(value, output)) return json;
   const input: unknown = JSON.parse(json);
   const missing = missingFields(input, output, [], []);
+  if (missing.length === 0) return json;
 
-  if (!defaultPaths.has(schema)) defaultPaths.set(schema, new Map());
-  const known = defaultPaths.get(schema) as Map<string, boolean>;
-  const defaults: AddedField[] = [];
-  for (const field of missing) {
-    const isDefault = known.get(patternOf(field));
-    if (isDefault === undefined) return withProbedDefaults(run, checked, missing, known);
-    if (isDefault) defaults.push(field);
-  }
-  if (defaults.length === 0) return json;
-
-  // Most schemas only add their defaults, and need no trial.
-  addFields(input, defaults);
-  return isSame(input, output) ? JSON.stringify(input) : withFields(run, checked, defaults);
-}
-
-async function withProbedDefaults(
-  run: RunSchema,
-  checked: Checked,
-  missing: readonly AddedField[],
-  known: Map<string, boolean>,
-): Promise<string> {
-  const { json, output } = checked;
+  // Each write needs its own probe, because the branches of a union treat one name differently.
   // The schema asks its input for a field with a default, but not for one that a transform computes, which may be a
   // decrypted secret. The getters are not enumerable, so that a loose schema does not pass them through.
   const asked = new Set<AddedField>();
-  const input: unknown = JSON.parse(json);
   for (const field of missing) {
     const get = (): unknown => {
       asked.add(field);
@@ -80,18 +46,7 @@ async function withProbedDefaults(
   const varies = ({ path }: AddedField): boolean =>
     probed !== REFUSED && !isSame(valueAt(output, path), valueAt(probed, path));
   const defaults = missing.filter((field) => asked.has(field) || varies(field));
-  const extended = await withFields(run, checked, defaults);
-
-  if (probed !== REFUSED && known.size < DEFAULT_PATHS_MAX) {
-    const stored: unknown = JSON.parse(extended);
-    for (const field of missing) known.set(patternOf(field), valueAt(stored, field.path) !== undefined);
-  }
-  return extended;
-}
-
-/** Returns a field's path without the indexes of arrays. */
-function patternOf({ path }: AddedField): string {
-  return path.length === 1 ? (path[0] as string) : path.join('\0').replace(/(?<=^|\0)\d+\0/g, '\0');
+  return await withFields(run, checked, defaults);
 }
 
 /** Returns the JSON with those of the fields that leave the schema's output as it is. */
@@ -188,7 +143,7 @@ function nameOf({ path }: AddedField): string {
 const DEPTH_MAX = 100;
 
 /** Compares two outputs of a schema, apart from the places where `repeated` differs from the first too. */
-function isSame(first: unknown, second: unknown, repeated: unknown = first, depth: number = 0): boolean {
+export function isSame(first: unknown, second: unknown, repeated: unknown = first, depth: number = 0): boolean {
   if (Object.is(first, second)) return true;
   const one = contentOf(first);
   const other = contentOf(second);

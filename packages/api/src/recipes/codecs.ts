@@ -109,7 +109,7 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   };
 
   return {
-    encode: async (value) => await withDefaults(schema, check, value, await checked(value)),
+    encode: async (value) => await withDefaults(check, value, await checked(value)),
     // A schema puts the same default object into every value. A reader who changed that object would change all other
     // records.
     decode: async (bytes) => {
@@ -132,12 +132,12 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       // The callback may mutate its argument, and checkTransforms() needs the old value.
       const given = copyOf(old);
       const text = stored && textOf(stored);
-      const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), given);
+      const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), old, given);
       const result = await change(given);
 
       const { json, input, output } = await checked(result);
       await checkTransforms(old, { json, output });
-      let next = await withDefaults(schema, check, result, { json, output });
+      let next = await withDefaults(check, result, { json, output });
       if (unknownFieldsOf) next = await withFields(check, { json: next, output }, unknownFieldsOf(result));
       if (text !== undefined) checkNotRounded(text, next);
       return { next, written: copyOf(output, { stored: input }) };

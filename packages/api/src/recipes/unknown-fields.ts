@@ -2,56 +2,74 @@
  * Carries the stored fields that a schema strips through an update. During a deployment, a process with the older
  * schema would otherwise erase the fields that the newer one has added.
  *
- * The fields stay at their path. An object that the callback moves or spreads takes its fields along, under a symbol,
- * which is the only way to recognize an item of an array.
+ * The fields stay at their path, or move with their object. An item of an array has no lasting path, and nothing but
+ * a symbol survives a spread. So an item with such fields carries one. No other object does, because a symbol upsets
+ * code such as `new Headers(object)`.
  */
 import { isPlain } from '../common/copy.js';
-import type { AddedField } from './added-fields.js';
+import { type AddedField, isSame } from './added-fields.js';
 import type { Path } from './double-transform.js';
 
-/** The stripped fields of one stored object, and those of the objects in its other fields. */
+/** The stripped fields of one stored object or array, and those of the objects inside it. */
 interface Stripped {
   readonly fields: (readonly [name: string, value: unknown])[];
-  inner?: Map<string, Stripped>;
+  readonly inner: Map<string, Stripped>;
+  /** The object as the schema has returned it. */
+  readonly old: unknown;
 }
 
-type Marked = Record<symbol, Stripped | undefined>;
+const ITEM = Symbol('stored item');
 
-/** Marks the objects of `old`. Returns a function that lists the fields to add to the JSON of the callback's result. */
+type Marked = Partial<Record<typeof ITEM, object>>;
+
+/**
+ * Returns a function that lists the fields to add to the JSON of the callback's result. `given` is the callback's copy
+ * of `old`.
+ */
 export function trackUnknownFields(
   stored: unknown,
   old: unknown,
+  given: unknown,
 ): ((result: unknown) => readonly AddedField[]) | undefined {
   if (!hasStrippedField(stored, old)) return undefined;
-  const mark = Symbol('unknown fields');
-  const root = markObjects(stored, old, mark);
+  const known = new Map<unknown, Stripped>();
+  const root = findStripped(stored, old, given, known);
 
   return (result) => {
-    const places: { readonly object: object; readonly path: Path; readonly stripped: Stripped }[] = [];
+    const places: { readonly object: object; readonly path: Path; readonly stripped: Stripped; isOwn: boolean }[] = [];
     const carried = new Set<Stripped>();
-    const visit = (object: unknown, path: Path, atPath: Stripped | undefined): void => {
+    const visit = (object: unknown, path: Path, atPath: () => Stripped | undefined): void => {
       if (typeof object !== 'object' || object === null || 'toJSON' in object) return;
-      const own = path.length === 0 ? undefined : (object as Marked)[mark];
-      const stripped = Array.isArray(object) ? undefined : (own ?? atPath);
+      const own = path.length === 0 ? root : known.get((object as Marked)[ITEM] ?? object);
+      const stripped = own ?? atPath();
       if (own !== undefined) carried.add(own);
-      if (stripped !== undefined) places.push({ object, path, stripped });
+      if (stripped !== undefined && !Array.isArray(object)) places.push({ object, path, stripped, isOwn: !!own });
+
+      const unseen = Array.isArray(object) ? new Set(stripped?.inner.values()) : undefined;
       for (const name of Object.keys(object)) {
         const field: unknown = object[name as keyof object];
-        if (typeof field === 'object') visit(field, [...path, name], stripped?.inner?.get(name));
+        if (typeof field !== 'object') continue;
+        visit(field, [...path, name], () => (unseen ? takeEqual(unseen, field) : stripped?.inner.get(name)));
       }
     };
-    visit(result, [], root);
+    visit(result, [], () => root);
 
     const added: AddedField[] = [];
-    for (const { object, path, stripped } of places) {
+    for (const { object, path, stripped, isOwn } of places) {
       // A new object does not inherit the fields of one that has moved elsewhere.
-      if (stripped !== root && !(mark in object) && carried.has(stripped)) continue;
+      if (!isOwn && carried.has(stripped)) continue;
       for (const [name, value] of stripped.fields) {
         if (!Object.hasOwn(object, name)) added.push({ path: [...path, name], value });
       }
     }
     return added;
   };
+}
+
+/** Finds the item of which this one is a deep copy, as structuredClone() or the schema's own parse() makes it. */
+function takeEqual(items: Set<Stripped>, copy: unknown): Stripped | undefined {
+  for (const item of items) if (isSame(item.old, copy) && items.delete(item)) return item;
+  return undefined;
 }
 
 function hasStrippedField(stored: unknown, old: unknown): boolean {
@@ -63,25 +81,35 @@ function hasStrippedField(stored: unknown, old: unknown): boolean {
   return Object.keys(stored).some((name) => !Object.hasOwn(old, name) || hasStrippedField(stored[name], old[name]));
 }
 
-function markObjects(stored: unknown, old: unknown, mark: symbol): Stripped | undefined {
-  if (Array.isArray(stored) && Array.isArray(old) && hasStrippedField(stored, old)) {
-    for (const [at, item] of old.entries()) markObjects(sourceOf(item, stored, at), item, mark);
-  }
-  if (!isPlain(stored) || !isPlain(old)) return undefined;
+/** Adds the objects of `given` to `known`. Returns undefined if no field is stripped at any depth. */
+function findStripped(
+  stored: unknown,
+  old: unknown,
+  given: unknown,
+  known: Map<unknown, Stripped>,
+): Stripped | undefined {
+  const stripped: Stripped = { fields: [], inner: new Map(), old };
+  const descend = (name: string | number, field: unknown): Stripped | undefined => {
+    const inner = findStripped(field, (old as never)[name], (given as never)[name], known);
+    if (inner !== undefined) stripped.inner.set(String(name), inner);
+    return inner;
+  };
 
-  const stripped: Stripped = { fields: [] };
-  for (const name of Object.keys(stored)) {
-    const field = stored[name];
-    if (!Object.hasOwn(old, name)) stripped.fields.push([name, field]);
-    // `old.__proto__` would be Object.prototype.
-    const inner =
-      typeof field === 'object' && Object.hasOwn(old, name) ? markObjects(field, old[name], mark) : undefined;
-    if (inner === undefined) continue;
-    stripped.inner ??= new Map();
-    stripped.inner.set(name, inner);
-  }
-  (old as Marked)[mark] = stripped;
-  return stripped;
+  if (Array.isArray(stored) && Array.isArray(old) && Array.isArray(given) && hasStrippedField(stored, old)) {
+    for (const [at, item] of given.entries()) {
+      const inner = descend(at, sourceOf(item, stored, at));
+      // The mark is an empty object, so that a log of the item does not show the stripped fields.
+      if (inner !== undefined && isPlain(item)) known.set(((item as Marked)[ITEM] = {}), inner);
+    }
+  } else if (isPlain(stored) && isPlain(old) && isPlain(given)) {
+    for (const name of Object.keys(stored)) {
+      if (!Object.hasOwn(old, name)) stripped.fields.push([name, stored[name]]);
+      else if (typeof stored[name] === 'object') descend(name, stored[name]);
+    }
+  } else return undefined;
+
+  known.set(given, stripped);
+  return stripped.fields.length + stripped.inner.size > 0 ? stripped : undefined;
 }
 
 /** Returns the stored item that is most like an item of the output, because a schema may sort or filter an array. */

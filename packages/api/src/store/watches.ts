@@ -93,7 +93,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#options = dialect.options('watch', options, STORE_WATCH_CHECKS);
     this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
     this.#nextRevision = this.#options.startRevision ?? 0;
-    if (this.#nextRevision === 0) this.#fixStart();
+    // The program may write before its loop begins. The loop throws any error of the start.
+    if (this.#nextRevision === 0) this.#openSource()?.first.catch(() => {});
   }
 
   /** Sets WatchSettings.onDoubt for a watch that has not begun. @internal */
@@ -101,7 +102,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     watch.#onDoubt = listener;
   }
 
-  /** The next revision that the watch will report. Without a `startRevision`, it is 0 until the watch has begun. */
+  /** The next revision that the watch will report. Without a `startRevision`, it is 0 until the first batch. */
   get nextRevision(): number {
     return this.#nextRevision;
   }
@@ -132,22 +133,6 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #end(): void {
     this.#hasEnded = true;
     this.#closeSource();
-  }
-
-  /**
-   * Begins the watch before its loop does, because the program may write in between. A watch that is not iterated by
-   * then keeps only its revision, so that a forgotten watch holds no stream.
-   */
-  #fixStart(): void {
-    const park = (first?: IteratorResult<WatchBatch, void>): void => {
-      if (this.#isIterated) return;
-      this.#closeSource();
-      // A failed source stays, so that the loop throws its error.
-      if (first === undefined || first.done === true) return;
-      this.#nextRevision = first.value.revision + 1;
-      this.#source = undefined;
-    };
-    this.#openSource()?.first.then(park, () => park());
   }
 
   /** Returns undefined if the watch has ended. */

@@ -1,6 +1,8 @@
 /** Tests barriers in a loop, limits that follow the clock, and `once` with `previous`, at every kind of store. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { TestStore } from '@quorate/replica/test-store';
 import { type Opened, STORES } from '../stores.js';
 
 for (const kind of STORES) {
@@ -24,19 +26,17 @@ for (const kind of STORES) {
 
     test('a perMs that counts down and a resetAt that moves are refused', async () => {
       const { store } = opened;
-      const nowMs = Math.floor(store.clock.dateMs() / 10) * 10;
-      const countdown = (step: number) => store.rateLimit('app/down', { count: 9, perMs: 3_477_000 - step * 1_000 });
-      const moving = (step: number) => store.rateLimit('app/moving', { count: 9, resetAt: nowMs + 3_600_001 + step });
-      const refusal = { kind: 'invalid', message: /moves with the clock.*perMs/ };
-      await Promise.all([
-        countdown(0),
-        countdown(1),
-        moving(0),
-        moving(1),
-        moving(2),
-        assert.rejects(moving(3), refusal),
-      ]);
-      await assert.rejects(countdown(2), { kind: 'invalid', message: /counts down.*resetAt/ });
+      const endMs = store.clock.dateMs() + 3_477_123;
+      const repeat = async (name: string, limitAt: (nowMs: number) => { perMs: number } | { resetAt: number }) => {
+        for (let call = 0; call < 50; call++) {
+          await store.rateLimit(name, { count: 99, ...limitAt(store.clock.dateMs()) });
+          await ('advance' in store.clock ? (store.clock as TestStore['clock']).advance(2) : sleep(2));
+        }
+      };
+      const countdown = repeat('app/down', (nowMs) => ({ perMs: endMs - nowMs }));
+      await assert.rejects(countdown, { kind: 'invalid', message: /counts down.*resetAt/ });
+      const moving = repeat('app/moving', (nowMs) => ({ resetAt: nowMs + 3_600_000 }));
+      await assert.rejects(moving, { kind: 'invalid', message: /moves with the clock.*perMs/ });
     });
 
     test('"once" with "previous" is refused before the write, and transact() repeats the old value', async () => {

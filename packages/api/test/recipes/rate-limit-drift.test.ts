@@ -28,6 +28,7 @@ test('a resetAt that moves with the clock is refused at its fourth value', async
     assert.equal(await acceptedOf(9, pauseMs, (nowMs) => ({ resetAt: nowMs + HOUR_MS })), 3);
   }
   assert.equal(await acceptedOf(9, 1_234, (nowMs) => ({ resetAt: Math.floor(nowMs / 1_000) * 1_000 + HOUR_MS })), 3);
+  assert.equal(await acceptedOf(9, 617, (nowMs) => ({ resetAt: new Date(nowMs).setUTCHours(23, 59, 59) })), 3);
 });
 
 test('a perMs that counts down is refused at its third value, or at its eighth round one', async () => {
@@ -42,6 +43,12 @@ test('a name may have several periods, and change them with a plan or a penalty'
       assert.equal(await acceptedOf(30, pauseMs, (_, call) => ({ perMs: periods[call % 10] as number })), 30);
     }
     assert.equal(await acceptedOf(30, pauseMs, (_, call) => ({ perMs: 1_000 * 2 ** (call % 15) })), 30);
+  }
+  for (const rates of [
+    [47, 46, 43],
+    [43, 46, 47],
+  ]) {
+    assert.equal(await acceptedOf(3, 100, (_, call) => ({ perMs: Math.round(60_000 / Number(rates[call])) })), 3);
   }
 });
 

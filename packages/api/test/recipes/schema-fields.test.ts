@@ -127,3 +127,27 @@ test('without a schema, a Date is read as a string, and has that type', async ()
   const ends = await new Promise<string>((resolve) => void queue.work((job) => resolve(job.value.ends)));
   assert.equal(ends, text);
 });
+
+test('an object outside an array has no symbol, so that it can be passed to any function', async () => {
+  const schema = z.object({ headers: z.object({ a: z.string() }) });
+  const result = await updated(schema, { headers: { a: '1', b: '2' } }, (old) => ({
+    headers: { a: `${new Headers(old.headers).get('a')}!` },
+  }));
+  assert.deepEqual(result, { headers: { a: '1!', b: '2' } });
+});
+
+test('the items of a deep copy keep their unknown fields', async () => {
+  const schema = z.object({ list: z.array(z.object({ id: n })) });
+  const list = [1, 2, 2].map((id, x) => ({ id, x }));
+  const result = await updated(schema, { list }, (old) => ({ list: [...schema.parse(old).list.slice(1), { id: 3 }] }));
+  assert.deepEqual(result, { list: [...list.slice(1), { id: 3 }] });
+});
+
+test("a default of a union's one branch is not stored for another that computes the field", async () => {
+  const schema = z.union([
+    z.strictObject({ box: z.string() }).transform(({ box }) => ({ box, token: atob(box) })),
+    z.object({ v: z.literal(2), token: z.string().default('none') }),
+  ]);
+  assert.deepEqual(await stored(schema, { v: 2 }), { v: 2, token: 'none' });
+  assert.deepEqual(await stored(schema, { box: btoa('secret') }), { box: btoa('secret') });
+});

@@ -40,6 +40,7 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/reads slips\/a outside the transaction/, (_, store) => store.kv.getMany(['slips/a'])],
   [/writes slips\/sum outside the transaction/, (_, __, sum) => sum.put(1, { once: 'id' })],
   [/writes slips\/mails.* outside the transaction/, (_, store) => store.queue('slips/mails').add(1)],
+  [/may be lost/, async (tx, _, sum) => [await tx.get(sum), await tx.get(sum)].map((old) => tx.put(sum, old))],
   [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
 ];
 
@@ -66,6 +67,15 @@ const REFUSED: readonly (readonly [RegExp, Work])[] = [
 
 test("a put that would lose another put or a key's expiry is refused", async () => {
   for (const [message, work] of REFUSED) await assert.rejects(warningsOf(work), { kind: 'invalid', message });
+});
+
+test('one step may read a key twice, and then put it twice', async () => {
+  for (const work of [
+    async (tx, _, sum) => (await tx.get(sum)) + Number(tx.put(sum, 1 + (await tx.update(sum, added)))),
+    async (tx, _, sum) => [await tx.range(), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2), tx.put(sum, 3)],
+  ] satisfies Work[]) {
+    assert.equal((await warningsOf(work)).length, 1);
+  }
 });
 
 test('a key may be put twice after a read in pages, and after its expiry was ended', async () => {

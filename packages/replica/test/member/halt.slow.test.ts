@@ -137,13 +137,18 @@ describe('internal errors', () => {
     await store.close();
   });
 
-  it('a program that opens its store again on `stopped` needs no handler on its worker', async () => {
+  it('a program can open its store again on `stopped`, and its first worker rejects', async () => {
     const options = optionsOf('alone');
     const done: unknown[] = [];
-    const workers: Promise<void>[] = [];
+    const workers: Promise<unknown>[] = [];
     const start = async (): Promise<MemberStore> => {
       const store = await open(options);
-      workers.push(store.queue('mail').work((job) => void done.push(job.value)));
+      workers.push(
+        store
+          .queue('mail')
+          .work((job) => void done.push(job.value))
+          .catch(String),
+      );
       return store;
     };
 
@@ -156,7 +161,8 @@ describe('internal errors', () => {
     const second = await reopened;
     await second.queue('mail').finished((await second.queue('mail').add('after')).id);
     await second.close();
-    await Promise.all(workers);
+    assert.match(String(await workers[0]), /the store is broken/);
+    assert.equal(await workers[1], undefined);
     assert.deepEqual(done, ['before', 'after']);
   });
 

@@ -211,7 +211,14 @@ async function send(
   // The order key comes first, so that a dispatcher sees it before its jobs. A repeated write keeps the key's revision.
   const ordering = orderKey === undefined ? [] : [op.txn([when.absent(orderKey)], [op.put(orderKey, '')])];
   const { results } = await writes.run({ compare: [], success: [...ordering, ...nested], failure: [] }, options);
-  return results.slice(ordering.length).filter((result) => result.kind === 'txn');
+  const added = results.slice(ordering.length).filter((result) => result.kind === 'txn');
+
+  // A program may add the same jobs again and again. Without a worker, their order keys would pile up.
+  const isKeyNew = results[0]?.kind === 'txn' && results[0].succeeded;
+  if (orderKey !== undefined && isKeyNew && !added.some(({ succeeded }) => succeeded)) {
+    await store.kv.delete(orderKey, bounds).catch(() => {});
+  }
+  return added;
 }
 
 function tokenIn(jobKeys: readonly OperationResult[]): string | undefined {

@@ -71,8 +71,8 @@ export interface NextJobCallbacks {
   choose(allowSuccessor: boolean): ChosenJob | undefined;
   /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
   onClaimed(claim: Claim | undefined): void;
-  /** Called each time that a full store refuses the job's completion. */
-  onStoreFull(): void;
+  /** Called each time that a full store refuses the job's completion. Returns false once the worker stops. */
+  waitsForRoom(): boolean;
 }
 
 /** Where a job goes after a failed attempt. */
@@ -216,10 +216,8 @@ export class Claims {
       });
 
     const slot = this.slots.get(claim);
-    const shouldRetry = (error: unknown): boolean => {
-      if (isStoreFull(error)) slot?.onStoreFull();
-      return isRetryable(error);
-    };
+    const shouldRetry = (error: unknown): boolean =>
+      (!isStoreFull(error) || slot?.waitsForRoom() !== false) && isRetryable(error);
     const written = await this.#writeResult(claim, () => this.#withDoneLease([done], write), shouldRetry);
 
     const [inner] = written?.results ?? [];

@@ -8,7 +8,7 @@ const duration = checks.ttlMs(0);
 
 /** Other queues take the time at which a job is due. As a duration, that time would put the job off for decades. */
 export const delay: Check<number> = (name, value) => {
-  const delayMs = duration(name, value);
+  const delayMs = value instanceof Date ? DATE_MS_MIN : duration(name, value);
   if (delayMs < DATE_MS_MIN || delayMs > DATE_MS_MAX) return delayMs;
   throw checks.invalidValue(name, value, 'a duration, not a date; pass Math.max(0, time - Date.now())');
 };

@@ -87,11 +87,6 @@ function firstFailureWarner(queue: string): WorkerContext<unknown>['onUnexpected
 const CRASHES_BEFORE_ISOLATION = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
 const UNRECORDED_DELAY_MS = 10_000;
-/**
- * Maximum number of a worker's completions that wait for room without taking a slot. Each keeps a claim in the store's
- * reserved space, and its handler would run again after a crash.
- */
-const PARKED_MAX = 100;
 
 class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly parallel: number;
@@ -320,8 +315,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       }
       return next;
     };
-    const onStoreFull = (): void => {
-      if (this.#parked.has(claim) || this.#parked.size >= PARKED_MAX) return;
+    const park = (): void => {
       this.#parked.add(claim);
       // The refused write has already chosen the next job, which another slot now takes over.
       claims.slots.delete(claim);
@@ -330,7 +324,13 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       next = undefined;
       this.fill();
     };
-    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won), onStoreFull });
+    const waitsForRoom = (): boolean => {
+      if (this.#controller.signal.aborted) return false;
+      // Only a few jobs give up their slot, because each handler runs again if the process ends before there is room.
+      if (!this.#parked.has(claim) && this.#parked.size < this.parallel) park();
+      return true;
+    };
+    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won), waitsForRoom });
 
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the

@@ -2,9 +2,8 @@
  * Refuses a limit whose `perMs` or `resetAt` follows the clock, because it is computed anew for each call.
  *
  * A new value alone proves nothing: a plan or a deployment changes a limit, and a name may have several. So a value is
- * refused only if several earlier ones, whose windows are still open, differ from it by the time that has passed.
+ * refused only beside several earlier ones whose windows are still open.
  */
-import { continuesCountdown } from '@quorate/proto/countdowns';
 import { isRoundPeriod } from '@quorate/proto/updates';
 import type { Clock } from '../../common/clock.js';
 import { invalid } from '../../common/errors.js';
@@ -12,6 +11,8 @@ import { invalid } from '../../common/errors.js';
 /** Maximum number of names, and of values for each, that are remembered. */
 const NAMES_MAX = 1_000;
 const VALUES_MAX = 16;
+/** Milliseconds that may pass between a program's reading of the clock and its call. */
+const JITTER_MS = 10;
 
 /** A value of the option, and the time of the first call with that value, both in milliseconds. */
 interface Use {
@@ -29,7 +30,11 @@ interface DriftRule {
 export const COUNTDOWN: DriftRule = {
   endOf: ({ valueMs, dateMs }) => dateMs + valueMs,
   isDrifting({ valueMs, dateMs }, earlier) {
-    const steps = earlier.filter((use) => continuesCountdown(valueMs, use.valueMs, use.dateMs + use.valueMs - dateMs));
+    // The values of a countdown fall, and their windows end together, apart from a rounding to seconds or minutes.
+    const steps = earlier.filter((use) => {
+      const unitMs = [60_000, 1_000].find((unit) => valueMs % unit === 0 && use.valueMs % unit === 0) ?? 0;
+      return valueMs < use.valueMs && Math.abs(dateMs + valueMs - use.dateMs - use.valueMs) < unitMs + JITTER_MS;
+    });
     // Round periods are separate limits, such as those of a minute and an hour, so a few may end together by chance.
     const odd = isRoundPeriod(valueMs) ? [] : steps.filter((use) => !isRoundPeriod(use.valueMs));
     return odd.length >= 2 || steps.length >= 7;
@@ -39,16 +44,15 @@ export const COUNTDOWN: DriftRule = {
     'pass a constant perMs, or the time of the reset as resetAt',
 };
 
+const isOddTime = ({ valueMs }: Use): boolean => ![0, 59_000, 59_999].includes(valueMs % 60_000);
+
 export const MOVING_RESET: DriftRule = {
   endOf: ({ valueMs }) => valueMs,
-  isDrifting({ valueMs, dateMs }, earlier) {
-    // A whole minute comes from a calendar: a task may book a day of the next week at the same time each morning.
-    if (valueMs % 60_000 === 0) return false;
-    return earlier.filter((use) => Math.abs(valueMs - use.valueMs - (dateMs - use.dateMs)) < 1_000).length >= 3;
-  },
+  // The end of a minute comes from a calendar: a program may book many days ahead under one name.
+  isDrifting: (use, earlier) => isOddTime(use) && earlier.filter(isOddTime).length >= 3,
   problem:
-    'a resetAt that moves with the clock, so each call would start a new count; ' +
-    'pass that duration as perMs, or a fixed resetAt such as the next full hour',
+    'a resetAt that moves with the clock, so each call would start a new count; pass a duration as perMs, ' +
+    'or a fixed resetAt such as setUTCHours(24, 0, 0, 0), and give each quota its own name',
 };
 
 export class DriftCheck {

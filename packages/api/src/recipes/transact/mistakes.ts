@@ -16,6 +16,8 @@ const MISTAKES = {
     `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
   write: (key: string) =>
     `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job or a message, with prepare()), and pass tx to helpers`,
+  overwritten: (key: string) =>
+    `reads ${key} twice and then puts it twice, so the first put may be lost: use tx.update(), or read it once`,
   unguarded: (key: string) =>
     `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
 } as const;
@@ -38,20 +40,18 @@ export function allowAnyPut(store: BasicStore): void {
   unchecked.add(BasicStore.backendOf(store));
 }
 
-/** The reads that began between two puts of a key. */
-interface Reads {
-  /** The number of reads of the key alone. */
-  single: number;
-  /** The positions, in the list of all ranges, of the first of these reads and after the last. */
-  readonly rangesFrom: number;
-  rangesTo?: number;
+/** A read of one key or a range. Its start and end are counts of the attempt's earlier starts and puts. */
+export interface NotedRead {
+  readonly start: number;
+  end: number;
+  span?: KeySpan;
 }
 
 interface KeyUsage {
-  sinceLastPut: Reads;
-  beforeLastPut?: Reads;
-  /** Whether the key was read more than once before a put, which left one of those reads stale. */
-  hasStaleRead?: boolean;
+  /** The reads of the key alone, since the put before the last one. */
+  reads: NotedRead[];
+  /** The times of the last two puts. */
+  puts: readonly [earlier: number, last: number];
   /** Whether the key has an expiry, after the function's own puts. */
   expires?: boolean;
   /** Whether any read of the key is guarded. Undefined if no read has returned the key. */
@@ -63,21 +63,23 @@ export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();
   /** The ranges that were read. A range also reads its missing keys: two steps may count the keys, and add the next. */
-  readonly #ranges: { span: KeySpan }[] = [];
+  readonly #ranges: NotedRead[] = [];
+  #time = 0;
 
   constructor(backend: Backend) {
     this.#backend = backend;
   }
 
-  noteRead(id: string): void {
-    this.#useOf(id).sinceLastPut.single += 1;
+  /** Notes the start of a read. The caller narrows a range's span if a limit has ended the read early. */
+  noteRead(target: string | KeySpan): NotedRead {
+    const read: NotedRead = { start: ++this.#time, end: Infinity };
+    if (typeof target === 'string') this.#useOf(target).reads.push(read);
+    else this.#ranges.push(Object.assign(read, { span: target }));
+    return read;
   }
 
-  /** Notes the start of a read. The caller narrows the returned span if a limit has ended the read early. */
-  noteRange(span: KeySpan): { span: KeySpan } {
-    const range = { span };
-    this.#ranges.push(range);
-    return range;
+  noteEnd(read: NotedRead): void {
+    read.end = this.#time;
   }
 
   noteFound(id: string, found: KeyValue | undefined, isGuarded: boolean): void {
@@ -90,14 +92,8 @@ export class KeyUses {
     if (unchecked.has(this.#backend)) return;
     const use = this.#useOf(id);
 
-    // Only a second put counts the reads, so that many ranges and many puts do not take quadratic time.
-    use.hasStaleRead ||= use.beforeLastPut !== undefined && this.#count(id, use.beforeLastPut) > 1;
-    if (use.hasStaleRead && this.#count(id, use.sinceLastPut) === 0) {
-      throw invalid(
-        `${textOfId(id)} is read twice and then put twice, so the first put would be lost: ` +
-          'use tx.update(), which is safe in Promise.all(), or read the key again after each put',
-      );
-    }
+    // Only a second put looks at the reads, so that many ranges and many puts do not take quadratic time.
+    if (use.puts[1] > 0) this.#checkSecondPut(id, use);
     if (use.expires === true && use.isGuarded !== undefined && !hasLifetime(settings)) {
       throw invalid(
         `${textOfId(id)} expires, and this put would make it permanent: ` +
@@ -107,21 +103,32 @@ export class KeyUses {
     if (use.isGuarded === false) warnOnce(this.#backend, 'unguarded', id);
 
     if (settings.keepLease !== true) use.expires = settings.ttlMs !== undefined || (settings.lease ?? 0n) !== 0n;
-    use.beforeLastPut = Object.assign(use.sinceLastPut, { rangesTo: this.#ranges.length });
-    use.sinceLastPut = { single: 0, rangesFrom: this.#ranges.length };
+    use.reads = use.reads.filter(({ start }) => start > use.puts[1]);
+    use.puts = [use.puts[1], ++this.#time];
+  }
+
+  /** Steps that have read a key side by side overwrite each other. One step may also read it twice, and be right. */
+  #checkSecondPut(id: string, { reads, puts: [earlier, last] }: KeyUsage): void {
+    const recent = this.#ranges.slice(this.#ranges.findLastIndex(({ start }) => start < earlier) + 1);
+    const all = [...reads, ...recent.filter(({ span }) => span !== undefined && contains(span, id))];
+    if (all.length < 2 || all.some(({ start }) => start > last)) return;
+
+    all.sort((one, other) => one.start - other.start);
+    if (all.every(({ start }, at) => start > (all[at - 1]?.end ?? 0)))
+      return warnOnce(this.#backend, 'overwritten', id);
+    throw invalid(
+      `${textOfId(id)} is read twice at once and then put twice, so the first put would be lost: ` +
+        'use tx.update(), which is safe in Promise.all(), or read the key again after each put',
+    );
   }
 
   /** A put after a deletion makes a new key, which does not depend on the earlier reads. */
   noteDeletion(id: string): void {
-    this.#uses.set(id, { sinceLastPut: { single: 0, rangesFrom: this.#ranges.length }, expires: false });
-  }
-
-  #count(id: string, { single, rangesFrom, rangesTo }: Reads): number {
-    return single + this.#ranges.slice(rangesFrom, rangesTo).filter(({ span }) => contains(span, id)).length;
+    this.#uses.set(id, { reads: [], puts: [0, 0], expires: false });
   }
 
   #useOf(id: string): KeyUsage {
-    const use = this.#uses.get(id) ?? { sinceLastPut: { single: 0, rangesFrom: 0 } };
+    const use = this.#uses.get(id) ?? { reads: [], puts: [0, 0] };
     this.#uses.set(id, use);
     return use;
   }

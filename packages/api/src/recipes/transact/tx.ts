@@ -181,8 +181,8 @@ export class Tx {
 
   /**
    * Writes a value at the commit. Without options, a key that had an expiry loses it, so the call throws if the
-   * function has read such a key. It also throws at the second put of a key that was read twice, which would lose the
-   * first put.
+   * function has read such a key. It also throws at the second put of a key that two steps have read side by side,
+   * which would lose the first put.
    */
   put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
   put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: NoInfer<Input>, options?: TxPutOptions): void;
@@ -265,9 +265,9 @@ export class Tx {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
       const id = keyIdOf(key);
-      this.#uses.noteRead(id);
+      const read = this.#uses.noteRead(id);
       // The empty key never exists, like a deleted one.
-      return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
+      return { typed, key, id, read, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
 
     const stored = await this.#reads.keys(
@@ -277,7 +277,8 @@ export class Tx {
 
     const results: unknown[] = [];
     let next = 0;
-    for (const { typed, id, write } of wanted) {
+    for (const { typed, id, read, write } of wanted) {
+      this.#uses.noteEnd(read);
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
       this.#uses.noteFound(id, found, guard);
       if (typed?.checkRewrite !== undefined) this.#typedReads.set(id, found);
@@ -289,10 +290,11 @@ export class Tx {
   async #readPage(range: KeyRange, page: RangePageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
-    const noted = this.#uses.noteRange(spanOf(range));
+    const noted = this.#uses.noteRead(spanOf(range));
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
 
+    this.#uses.noteEnd(noted);
     const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [keyIdOf(found.key), found]));
     for (const write of writes) merged.set(keyIdOf(write.key), await keyValueOf(write, keysOnly));
     const ids = [...merged.keys()].toSorted();

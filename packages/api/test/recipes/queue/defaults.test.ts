@@ -71,3 +71,12 @@ test('a date is refused as the delay of a job, and a century is not', async () =
   assert.throws(() => new JobError('later', { retryAfterMs: dateMs }), refusal);
   await store.queue('q').add(0, { delayMs: 100 * 365 * 86_400_000 });
 });
+
+test('addMany() leaves no key if it adds no job', async () => {
+  await using store = testStore();
+  const jobs = ['b', 'a'].map((id) => ({ id, value: 0 }));
+  await store.queue('q').addMany(jobs);
+  const { count } = await store.kv.range();
+  await store.queue('q').addMany(jobs);
+  assert.equal((await store.kv.range()).count, count);
+});

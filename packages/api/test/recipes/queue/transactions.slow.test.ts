@@ -123,6 +123,28 @@ for (const [name, openSmall] of Object.entries({
   'a member': () => openMember('plain', { quotaBytes: 2 ** 21 }),
   'a client': () => openClients(QUORATE_ETCD, 'plain', { 'quota-backend-bytes': String(2 ** 21) }),
 })) {
+  test(`a worker in a full store starts few jobs, and stops when it is told to, at ${name}`, async (t) => {
+    t.mock.method(process, 'emitWarning', () => {});
+    const opened = await openSmall();
+    t.after(() => opened.close());
+    const { store } = opened;
+    const queue = store.queue('q');
+    await queue.addMany(Array.from({ length: 9 }, (_, value) => ({ value })));
+    await assert.rejects(async () => {
+      for (let key = 0; ; key += 1) await store.kv.put(`full/${key}`, 'x'.repeat(500_000));
+    });
+
+    const stopping = new AbortController();
+    let runs = 0;
+    const working = queue.work((_, { completion }) => void completion.do(op.put(`sent/${++runs}`, '')), {
+      signal: stopping.signal,
+    });
+    await waitUntil(() => runs === 2, 'a second job starts');
+    stopping.abort();
+    await working;
+    assert.equal(runs, 2);
+  });
+
   test(`completions wait for room in a full store while a later job makes that room, at ${name}`, async (t) => {
     t.mock.method(process, 'emitWarning', () => {});
     const opened = await openSmall();
@@ -138,12 +160,15 @@ for (const [name, openSmall] of Object.entries({
     await assert.rejects(store.rateLimit('api', { count: 5, perMs: 1_000 }), { message: /the store is too full/ });
 
     const runs: string[] = [];
-    void queue.work(async ({ id }, { completion }) => {
-      runs.push(id);
-      if (id === 'cleaning') completion.do(op.delete({ prefix: 'full/' }));
-      else if (id !== 'plain') completion.do(op.put(`sent/${id}`, ''));
-      if (id === 'cleaning') assert.equal((await store.kv.range({ prefix: 'sent/' })).count, 0);
-    });
+    void queue.work(
+      async ({ id }, { completion }) => {
+        runs.push(id);
+        if (id === 'cleaning') completion.do(op.delete({ prefix: 'full/' }));
+        else if (id !== 'plain') completion.do(op.put(`sent/${id}`, ''));
+        if (id === 'cleaning') assert.equal((await store.kv.range({ prefix: 'sent/' })).count, 0);
+      },
+      { parallel: 2 },
+    );
     await waitUntil(async () => (await store.kv.range({ prefix: 'sent/' })).count === 3, 'all mails are recorded');
     assert.deepEqual([runs.toSorted(), await queue.failed()], [['a', 'b', 'c', 'cleaning', 'plain'], []]);
   });

@@ -63,20 +63,6 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual([await entriesOf(keyv), (await store.kv.range({ prefix: 'keyv/' })).count], [{}, 3]);
   });
 
-  test(`Keyv instances with different namespaces can share one KeyvStore (${place})`, async () => {
-    const store = testStore();
-    const shared = new KeyvStore(store);
-    const settings = [options, { namespace: 'b' }, { namespace: 'c' }];
-    const sharing = settings.map((each) => new Keyv(shared, { ...each, checkExpired: false }));
-    const separate = settings.map((each) => new Keyv(new KeyvStore(store), each));
-    for (const [at, keyv] of sharing.entries()) await keyv.set('k', at);
-    for (const [at, keyv] of sharing.entries())
-      assert.deepEqual([await keyv.get('k'), await keyv.hasMany(['k', 'none'])], [at, [true, false]]);
-    await sharing[1].clear();
-    assert.deepEqual(await entriesOf(sharing[2]), { k: 2 });
-    assert.deepEqual(await Promise.all(separate.map(entriesOf)), [{ k: 0 }, {}, { k: 2 }]);
-  });
-
   test(`methods overridden in a subclass are called (${place})`, async () => {
     const written = [];
     class LoggingStore extends KeyvStore {
@@ -92,12 +78,10 @@ for (const options of [{}, { namespace: 'a' }]) {
   });
 }
 
-test('clear() on a shared KeyvStore fails when the namespace to clear is ambiguous', async () => {
+test('a KeyvStore refuses a second Keyv, and goes on serving the first', async () => {
   const shared = new KeyvStore(testStore());
   const first = new Keyv(shared);
-  first.namespace = 'first';
   assert.equal(await first.set('k', 1), true);
-  for (const options of [{}, { namespace: 'first' }])
-    await assert.rejects(new Keyv(shared, options).clear(), /give each Keyv its own KeyvStore/);
+  assert.throws(() => new Keyv(shared, { namespace: 'second' }), /give each Keyv its own KeyvStore/);
   assert.equal(await first.get('k'), 1);
 });

@@ -1,0 +1,17 @@
+/** Tests which releases end a store's round at a barrier. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testStore } from '@quorate/replica/test-store';
+
+test('a process that has lost its arrival passes again while the others are still there', async () => {
+  await using store = testStore();
+  const [lost] = await Promise.all([store, store.another()].map((one) => one.barrier('start', { count: 2 })));
+  assert.ok(lost !== undefined);
+  const { signal } = lost;
+  await store.kv.delete(lost.key);
+  await store.clock.advance(2_000);
+  assert.ok(signal.aborted);
+
+  await lost.release();
+  await store.barrier('start', { count: 2, waitMs: 0 });
+});
