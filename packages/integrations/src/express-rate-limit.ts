@@ -49,8 +49,8 @@ export class RateLimitStore {
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = Math.ceil(checkWindowMs('windowMs', windowMs));
-    if (!this.#windows.has(this.prefix)) this.#windows.set(this.prefix, this.#windowMs);
-    this.#requireOneWindow();
+    // The newest limiter wins, because a reload may replace one. The earlier one fails if it is still in use.
+    this.#windows.set(this.prefix, this.#windowMs);
   }
 
   async get(client: string): Promise<ClientHits | undefined> {
@@ -60,7 +60,6 @@ export class RateLimitStore {
   }
 
   async increment(client: string): Promise<ClientHits> {
-    // express-rate-limit only logs an error of init(), and goes on.
     this.#requireOneWindow();
     const [hits, ends] = this.#keysOf(client);
     const ttlMs = this.#windowMs;

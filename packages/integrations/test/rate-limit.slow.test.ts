@@ -53,10 +53,10 @@ test('a prefix is refused for a second window, which would end the count of the 
   const store = storeForUser(t, 'rate-limit/');
   const limiter = () => new RateLimitStore(store, { prefix: 'rate-limit/' });
   const [hourly, same, short] = [limiter(), limiter(), limiter()];
+  short.init({ windowMs: 1_000 });
   for (const one of [hourly, same]) one.init({ windowMs: 3_600_000 });
 
-  const refusal = { kind: 'invalid', message: /give each its own prefix/ };
-  assert.throws(() => short.init({ windowMs: 1_000 }), refusal);
-  await assert.rejects(short.increment('a'), refusal);
-  assert.equal((await same.increment('a')).totalHits, 1);
+  await assert.rejects(short.increment('a'), { kind: 'invalid', message: /give each its own prefix/ });
+  await hourly.increment('a');
+  assert.equal((await same.increment('a')).totalHits, 2);
 });

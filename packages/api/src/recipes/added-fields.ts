@@ -143,7 +143,7 @@ function nameOf({ path }: AddedField): string {
 const DEPTH_MAX = 100;
 
 /** Compares two outputs of a schema, apart from the places where `repeated` differs from the first too. */
-export function isSame(first: unknown, second: unknown, repeated: unknown = first, depth: number = 0): boolean {
+function isSame(first: unknown, second: unknown, repeated: unknown = first, depth: number = 0): boolean {
   if (Object.is(first, second)) return true;
   const one = contentOf(first);
   const other = contentOf(second);

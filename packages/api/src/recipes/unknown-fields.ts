@@ -7,7 +7,7 @@
  * code such as `new Headers(object)`.
  */
 import { isPlain } from '../common/copy.js';
-import { type AddedField, isSame } from './added-fields.js';
+import type { AddedField } from './added-fields.js';
 import type { Path } from './double-transform.js';
 
 /** The stripped fields of one stored object or array, and those of the objects inside it. */
@@ -16,6 +16,8 @@ interface Stripped {
   readonly inner: Map<string, Stripped>;
   /** The object as the schema has returned it. */
   readonly old: unknown;
+  /** Whether any field is stripped, at any depth. */
+  hasAny: boolean;
 }
 
 const ITEM = Symbol('stored item');
@@ -45,11 +47,11 @@ export function trackUnknownFields(
       if (own !== undefined) carried.add(own);
       if (stripped !== undefined && !Array.isArray(object)) places.push({ object, path, stripped, isOwn: !!own });
 
-      const unseen = Array.isArray(object) ? new Set(stripped?.inner.values()) : undefined;
+      const originalOf = stripped && originalsIn(stripped, Array.isArray(object));
       for (const name of Object.keys(object)) {
         const field: unknown = object[name as keyof object];
         if (typeof field !== 'object') continue;
-        visit(field, [...path, name], () => (unseen ? takeEqual(unseen, field) : stripped?.inner.get(name)));
+        visit(field, [...path, name], () => originalOf?.(name, field));
       }
     };
     visit(result, [], () => root);
@@ -66,10 +68,37 @@ export function trackUnknownFields(
   };
 }
 
-/** Finds the item of which this one is a deep copy, as structuredClone() or the schema's own parse() makes it. */
-function takeEqual(items: Set<Stripped>, copy: unknown): Stripped | undefined {
-  for (const item of items) if (isSame(item.old, copy) && items.delete(item)) return item;
-  return undefined;
+/**
+ * Returns a function that finds the original of an unknown object in a field of `parent`. That is an equal object, of
+ * which this one is a copy. Outside an array, it is otherwise the object that had the same field.
+ */
+function originalsIn({ inner }: Stripped, isArray: boolean): (name: string, object: unknown) => Stripped | undefined {
+  let unclaimed: Map<string | undefined, Set<Stripped>> | undefined;
+  return (name, object) => {
+    const atPath = inner.get(name);
+    if (!isArray && atPath !== undefined && inner.size === 1) return atPath;
+
+    if (unclaimed === undefined) {
+      unclaimed = new Map();
+      for (const one of inner.values()) {
+        const text = textOf(one.old);
+        unclaimed.set(text, (unclaimed.get(text) ?? new Set<Stripped>()).add(one));
+      }
+    }
+    const equal = unclaimed.get(textOf(object)) ?? new Set();
+    const [original] = atPath !== undefined && equal.has(atPath) ? [atPath] : equal;
+    if (original !== undefined) equal.delete(original);
+    return original ?? (isArray ? undefined : atPath);
+  };
+}
+
+/** Returns undefined for a schema's output that JSON cannot represent. No result can equal such an output. */
+function textOf(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return undefined;
+  }
 }
 
 function hasStrippedField(stored: unknown, old: unknown): boolean {
@@ -81,17 +110,18 @@ function hasStrippedField(stored: unknown, old: unknown): boolean {
   return Object.keys(stored).some((name) => !Object.hasOwn(old, name) || hasStrippedField(stored[name], old[name]));
 }
 
-/** Adds the objects of `given` to `known`. Returns undefined if no field is stripped at any depth. */
+/** Adds the objects of `given` to `known`. Returns undefined for other values. */
 function findStripped(
   stored: unknown,
   old: unknown,
   given: unknown,
   known: Map<unknown, Stripped>,
 ): Stripped | undefined {
-  const stripped: Stripped = { fields: [], inner: new Map(), old };
+  const stripped: Stripped = { fields: [], inner: new Map(), old, hasAny: false };
   const descend = (name: string | number, field: unknown): Stripped | undefined => {
     const inner = findStripped(field, (old as never)[name], (given as never)[name], known);
     if (inner !== undefined) stripped.inner.set(String(name), inner);
+    stripped.hasAny ||= inner?.hasAny === true;
     return inner;
   };
 
@@ -99,7 +129,7 @@ function findStripped(
     for (const [at, item] of given.entries()) {
       const inner = descend(at, sourceOf(item, stored, at));
       // The mark is an empty object, so that a log of the item does not show the stripped fields.
-      if (inner !== undefined && isPlain(item)) known.set(((item as Marked)[ITEM] = {}), inner);
+      if (inner?.hasAny === true && isPlain(item)) known.set(((item as Marked)[ITEM] = {}), inner);
     }
   } else if (isPlain(stored) && isPlain(old) && isPlain(given)) {
     for (const name of Object.keys(stored)) {
@@ -109,7 +139,8 @@ function findStripped(
   } else return undefined;
 
   known.set(given, stripped);
-  return stripped.fields.length + stripped.inner.size > 0 ? stripped : undefined;
+  stripped.hasAny ||= stripped.fields.length > 0;
+  return stripped;
 }
 
 /** Returns the stored item that is most like an item of the output, because a schema may sort or filter an array. */
@@ -119,7 +150,9 @@ function sourceOf(item: unknown, stored: readonly unknown[], at: number): unknow
     if (!isPlain(other)) return Infinity;
     let count = 0;
     for (const name in item) {
-      if (other[name] !== item[name] && typeof item[name] !== 'object' && name in other) count += 1;
+      // A field that the schema has converted differs in every item.
+      const isComparable = typeof item[name] !== 'object' && typeof item[name] === typeof other[name];
+      if (isComparable && other[name] !== item[name]) count += 1;
     }
     return count;
   };

@@ -53,7 +53,7 @@ export class WaitQueueEntry {
   readonly key: string;
   readonly revision: number;
   readonly release = (): Promise<void> => (this.#released ??= this.#doRelease());
-  /** Called when release() begins, unless the key was lost before. */
+  /** Called when release() begins. */
   onRelease: (() => void) | undefined;
   readonly #store: BasicStore;
   readonly #keyBytes: Uint8Array;
@@ -167,10 +167,10 @@ export class WaitQueueEntry {
   }
 
   async #doRelease(): Promise<void> {
+    this.onRelease?.();
     const store = this.#store;
     const lease = this.#lease;
     const lost = reasonOf(lease.granted.signal);
-    if ((lost ?? this.#deletionError) === undefined) this.onRelease?.();
     this.#abortReason = lost ?? reasonOf(store.closing) ?? RELEASED_ERROR;
     this.#cancelWatchTimer?.();
     this.#removeCloseHook?.();

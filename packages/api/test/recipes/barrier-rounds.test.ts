@@ -1,4 +1,4 @@
-/** Tests which releases end a store's round at a barrier. */
+/** Tests how a process returns to a barrier that it has not released. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
@@ -12,6 +12,5 @@ test('a process that has lost its arrival passes again while the others are stil
   await store.clock.advance(2_000);
   assert.ok(signal.aborted);
 
-  await lost.release();
   await store.barrier('start', { count: 2, waitMs: 0 });
 });

@@ -55,6 +55,7 @@ test('a name may have several periods, and change them with a plan or a penalty'
 test('a name may have many fixed times ahead, and a new one after each reset', async () => {
   const midnightAfter = (nowMs: number, days: number): number => nowMs - (nowMs % DAY_MS) + days * DAY_MS;
   assert.equal(await acceptedOf(20, 0, (nowMs, call) => ({ resetAt: midnightAfter(nowMs, call + 1) - 1 })), 20);
+  assert.equal(await acceptedOf(20, 0, (nowMs, call) => ({ resetAt: nowMs + 1_234 + call * 10_000 })), 20);
   assert.equal(await acceptedOf(20, DAY_MS, (nowMs) => ({ resetAt: midnightAfter(nowMs, 7) })), 20);
   assert.equal(await acceptedOf(20, 1_000, (nowMs) => ({ resetAt: Math.ceil(nowMs / 1_000) * 1_000 })), 20);
 });

@@ -151,3 +151,16 @@ test("a default of a union's one branch is not stored for another that computes 
   assert.deepEqual(await stored(schema, { v: 2 }), { v: 2, token: 'none' });
   assert.deepEqual(await stored(schema, { box: btoa('secret') }), { box: btoa('secret') });
 });
+
+test('a copy gets the unknown fields of its own original', async () => {
+  const place = z.object({ n });
+  const places = { home: { n: 1, door: 'a' }, work: { n: 2, door: 'b' } };
+  const swapped = await updated(z.object({ home: place, work: place }), places, ({ home, work }) => ({
+    home: { ...work },
+    work: { ...home },
+  }));
+  assert.deepEqual(swapped, { home: places.work, work: places.home });
+
+  const twins = [{ n: 1 }, { n: 1, gift: 'Ann' }];
+  assert.deepEqual(await updated(z.array(place), twins, (old) => structuredClone(old)), twins);
+});

@@ -33,7 +33,11 @@ export const COUNTDOWN: DriftRule = {
     // The values of a countdown fall, and their windows end together, apart from a rounding to seconds or minutes.
     const steps = earlier.filter((use) => {
       const unitMs = [60_000, 1_000].find((unit) => valueMs % unit === 0 && use.valueMs % unit === 0) ?? 0;
-      return valueMs < use.valueMs && Math.abs(dateMs + valueMs - use.dateMs - use.valueMs) < unitMs + JITTER_MS;
+      return (
+        valueMs < use.valueMs &&
+        dateMs > use.dateMs &&
+        Math.abs(dateMs + valueMs - use.dateMs - use.valueMs) < unitMs + JITTER_MS
+      );
     });
     // Round periods are separate limits, such as those of a minute and an hour, so a few may end together by chance.
     const odd = isRoundPeriod(valueMs) ? [] : steps.filter((use) => !isRoundPeriod(use.valueMs));
@@ -49,7 +53,11 @@ const isOddTime = ({ valueMs }: Use): boolean => ![0, 59_000, 59_999].includes(v
 export const MOVING_RESET: DriftRule = {
   endOf: ({ valueMs }) => valueMs,
   // The end of a minute comes from a calendar: a program may book many days ahead under one name.
-  isDrifting: (use, earlier) => isOddTime(use) && earlier.filter(isOddTime).length >= 3,
+  isDrifting(use, earlier) {
+    const keepsUp = ({ valueMs, dateMs }: Use): boolean =>
+      Math.abs(use.valueMs - valueMs) < use.dateMs - dateMs + 1_000;
+    return isOddTime(use) && earlier.filter((one) => isOddTime(one) && keepsUp(one)).length >= 3;
+  },
   problem:
     'a resetAt that moves with the clock, so each call would start a new count; pass a duration as perMs, ' +
     'or a fixed resetAt such as setUTCHours(24, 0, 0, 0), and give each quota its own name',
