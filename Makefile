@@ -87,7 +87,7 @@ package: ## make the archive that `npm install` takes, and print its path
 image: build ## make both container images without a container engine, and print their paths; NODE=path names the Node.js in them
 	@$(or $(NODE),node) tools/dist/image.js
 
-freeze: build ## keep this release's programs, data, chart and public names for the tests of later releases
+freeze: build ## keep this release's programs, data and chart for the tests of later releases
 	@node tools/dist/freeze/main.js
 
 simulate: build ## run clusters under virtual time and faults, from a fresh seed, for a minute; failures print how to replay them

@@ -1,6 +1,6 @@
 /**
- * Freezes a release for the tests of later ones: its programs, data that they wrote, its Helm chart, and its public
- * names. Removes the programs of older releases that the tests can do without.
+ * Freezes a release for the tests of later ones: its programs, data that they wrote, and its Helm chart. Removes the
+ * programs of older releases that the tests can do without.
  *
  * An argument names the built checkout of the release. Default: this repository, which gets the files in either case.
  */
@@ -14,11 +14,9 @@ import {
   type ReleaseVersion,
   surplusPrograms,
 } from '@quorate/testkit/releases/frozen';
-import { formatNames, NAMES_FILE, releasedNames, withRelease } from '@quorate/testkit/releases/names';
 import { ROOT } from '../files.js';
 import { chartOf } from './chart.js';
 import { dataOf } from './data.js';
-import { namesOf } from './names.js';
 import { programsOf } from './programs.js';
 
 function fail(problem: string): never {
@@ -39,7 +37,6 @@ const existing = PARTS.filter((part) => existsSync(frozenFile(part, version))).m
 if (existing.length > 0) fail(`${version} is frozen already. If it is not published yet, remove ${existing.join(' ')}`);
 
 // Nothing is written until all parts are made, so that a failure leaves no half-frozen release.
-const names = withRelease(releasedNames(), version, await namesOf(path.join(checkout, 'api-report'), programs));
 const contents: Readonly<Record<Part, Buffer>> = {
   programs: pack('programs', programsOf(programs)),
   chart: pack('chart', chartOf(checkout)),
@@ -49,8 +46,6 @@ for (const part of PARTS) {
   writeFileSync(frozenFile(part, version), contents[part]);
   console.log(`${shown(part)}: ${Math.ceil(contents[part].length / 1024)} KiB`);
 }
-writeFileSync(NAMES_FILE, formatNames(names));
-console.log(`${path.relative(ROOT, NAMES_FILE)}: has the names of ${version}`);
 
 for (const release of surplusPrograms(frozenVersions('programs'))) {
   rmSync(frozenFile('programs', release));

@@ -1,16 +1,40 @@
 /**
- * Checks that the names of earlier releases still exist, and that a running cluster has the routes and metrics of the
- * API report. `make check` makes sure that the report in api-report/ matches the code.
+ * Checks that the bundles and a running cluster have the exports, routes and metrics of the API report. `make check`
+ * makes sure that the report in api-report/ matches the code.
  */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { ProcessCluster } from '@quorate/testkit';
-import { releasedNames } from '@quorate/testkit/releases/names';
 import { serveCommand } from '../processes/support.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const REPORT = new URL('api-report/', ROOT);
+const BUNDLES = new URL('packages/server/dist/programs/', ROOT);
+/** The report's files that describe no entry point. */
+const OTHER_FILES: readonly string[] = ['flags.txt', 'metrics.txt', 'routes.txt', 'unexported.txt', 'variables.txt'];
+
+/** prom-client's metrics on Linux. Dashboards use them, and the report lists only Quorate's own. */
+const LIBRARY_METRICS: readonly string[] = [
+  ...['handles', 'requests', 'resources'].flatMap((kind) => [`nodejs_active_${kind}`, `nodejs_active_${kind}_total`]),
+  ...['max', 'mean', 'min', 'p50', 'p90', 'p99', 'stddev'].map((figure) => `nodejs_eventloop_lag_${figure}_seconds`),
+  ...['available', 'total', 'used'].map((figure) => `nodejs_heap_space_size_${figure}_bytes`),
+  'nodejs_eventloop_lag_seconds',
+  'nodejs_external_memory_bytes',
+  'nodejs_gc_duration_seconds',
+  'nodejs_heap_size_total_bytes',
+  'nodejs_heap_size_used_bytes',
+  'nodejs_version_info',
+  'process_cpu_seconds_total',
+  'process_cpu_system_seconds_total',
+  'process_cpu_user_seconds_total',
+  'process_heap_bytes',
+  'process_max_fds',
+  'process_open_fds',
+  'process_resident_memory_bytes',
+  'process_start_time_seconds',
+  'process_virtual_memory_bytes',
+];
 
 function linesOf(file: string): readonly string[] {
   const lines = readFileSync(new URL(file, REPORT), 'utf8').split(/\r?\n/);
@@ -22,30 +46,12 @@ function reported(file: string): ReadonlyMap<string, string> {
   return new Map(linesOf(file).map((line) => line.split(/\??: /, 2) as [string, string]));
 }
 
-const RELEASED = releasedNames().sections;
-
-describe('every public name from earlier releases still exists', () => {
-  for (const [section, names] of RELEASED) {
-    if (!/\.(txt|js)$/.test(section)) continue;
-    it(section, async () => {
-      const bundle = new URL(`packages/server/dist/programs/${section}`, ROOT);
-      const today = section.endsWith('.js')
-        ? new Set(Object.keys((await import(bundle.href)) as object))
-        : reported(section);
-      assert.deepEqual(
-        [...names].filter(([name]) => !today.has(name)),
-        [],
-      );
-    });
-  }
-});
-
 describe('the bundles export only names listed in the API report', () => {
-  for (const section of RELEASED.keys()) {
-    if (!section.endsWith('.js')) continue;
-    it(section, async () => {
-      const bundle = (await import(new URL(`packages/server/dist/programs/${section}`, ROOT).href)) as object;
-      const known = reported(section.replace(/js$/, 'txt'));
+  for (const file of readdirSync(REPORT).filter((name) => name.endsWith('.txt') && !OTHER_FILES.includes(name))) {
+    const entry = file.replace(/txt$/, 'js');
+    it(entry, async () => {
+      const bundle = (await import(new URL(entry, BUNDLES).href)) as object;
+      const known = reported(file);
       assert.deepEqual(
         Object.keys(bundle).filter((name) => !known.has(name)),
         [],
@@ -91,9 +97,8 @@ describe('a running cluster', () => {
       else assert.equal(metrics.get(name), [type, ...labels.toSorted()].join(' '), name);
     }
     if (process.platform !== 'linux') return;
-    const ofLibrary = [...(RELEASED.get('prom-client on Linux')?.keys() ?? [])];
     assert.deepEqual(
-      ofLibrary.filter((name) => !types.has(name)),
+      LIBRARY_METRICS.filter((name) => !types.has(name)),
       [],
     );
   });

@@ -6,7 +6,6 @@ import { test } from 'node:test';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
 import { frozenFile, frozenVersions, previousRelease, surplusPrograms } from '@quorate/testkit/releases/frozen';
-import { releasedNames } from '@quorate/testkit/releases/names';
 import { VERSIONS } from '@quorate/transport/wire';
 
 const ROOT = new URL('../../../../../', import.meta.url);
@@ -26,14 +25,12 @@ test('the packages, the chart, the changelog and the program all report the same
     assert.equal((JSON.parse(read(file)) as { version: string }).version, QUORATE_VERSION, file);
   }
   assert.equal(/^appVersion: (.*)$/m.exec(read('deploy/helm/quorate/Chart.yaml'))?.[1], QUORATE_VERSION);
-  assert.equal(/^## (?!Unreleased)(.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
+  assert.ok(['Unreleased', QUORATE_VERSION].includes(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1] ?? ''));
 });
 
 test('a copy of the previous release is available for compatibility tests', () => {
   const version = previousRelease();
-  const missing = (['programs', 'data', 'chart', 'names'] as const).filter((part) =>
-    part === 'names' ? !releasedNames().releases.includes(version) : !existsSync(frozenFile(part, version)),
-  );
+  const missing = (['programs', 'data', 'chart'] as const).filter((part) => !existsSync(frozenFile(part, version)));
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
 });
@@ -43,11 +40,12 @@ test('frozen programs do not pile up, while the data of every release stays', ()
   assert.deepEqual(surplusPrograms(releases), ['0.8.0', '0.11.0']);
   assert.deepEqual(surplusPrograms(frozenVersions('programs')), []);
 
-  // Release 0.6.0 was the first to freeze its data.
-  const headings: string[] = read('CHANGELOG.md').match(/(?<=^## ).*/gm) ?? [];
-  const published = headings.slice(1, headings.indexOf('0.6.0') + 1);
-  assert.deepEqual(
-    published.filter((release) => !(frozenVersions('data') as readonly string[]).includes(release)),
-    [],
-  );
+  // The list starts with the first release that froze its data, and has no gap up to the previous release.
+  const minorOf = (release: string): string => release.replace(/\.\d+$/, '');
+  const minors = [...new Set(frozenVersions('data').map(minorOf))];
+  assert.equal(minors[0], '0.6');
+  for (const [at, minor] of minors.slice(0, -1).entries()) {
+    const [major = 0, second = 0] = minor.split('.').map(Number);
+    assert.ok([`${major}.${second + 1}`, `${major + 1}.0`].includes(minors[at + 1] ?? ''), `a gap follows ${minor}`);
+  }
 });

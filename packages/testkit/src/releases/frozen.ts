@@ -39,12 +39,17 @@ export function frozenVersions(part: Part): readonly ReleaseVersion[] {
 }
 
 /**
- * Returns the release in the changelog's second section. The first section describes the present code, with or without
- * a version.
+ * Returns the last release before the present code. While the changelog starts with "Unreleased", that is the release
+ * whose number the packages still have. Once the present code has a number, it is the newest frozen release below it.
  */
 export function previousRelease(): ReleaseVersion {
-  const headings = readFileSync(path.join(ROOT, 'CHANGELOG.md'), 'utf8').match(/(?<=^## ).*/gm);
-  return headings?.[1] as ReleaseVersion;
+  const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
+  const { version } = JSON.parse(read('package.json')) as { version: ReleaseVersion };
+  if (/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1] === 'Unreleased') return version;
+
+  const previous = frozenVersions('programs').findLast((release) => compareVersions(release, version) < 0);
+  if (previous === undefined) throw new Error(`no release before ${version} is frozen`);
+  return previous;
 }
 
 /** Returns a release's highest cluster version, from the table in the reference. */
