@@ -31,13 +31,13 @@ const { version } = JSON.parse(readFileSync(path.join(checkout, 'package.json'),
   version: ReleaseVersion;
 };
 
-const PARTS: readonly Part[] = ['programs', 'data', 'chart'];
+const PARTS = ['programs', 'data', 'chart'] as const;
 const shown = (part: Part): string => path.relative(ROOT, frozenFile(part, version));
 const existing = PARTS.filter((part) => existsSync(frozenFile(part, version))).map(shown);
 if (existing.length > 0) fail(`${version} is frozen already. If it is not published yet, remove ${existing.join(' ')}`);
 
 // Nothing is written until all parts are made, so that a failure leaves no half-frozen release.
-const contents: Readonly<Record<Part, Buffer>> = {
+const contents: Readonly<Record<(typeof PARTS)[number], Buffer>> = {
   programs: pack('programs', programsOf(programs)),
   chart: pack('chart', chartOf(checkout)),
   data: pack('data', await dataOf(programs)),

@@ -6,9 +6,7 @@
  *
  * Writes the result to archives/. The exit code is 1 if it differs from the frozen file.
  *
- * Run `make build` first. From release 0.7.0 on, COMMIT is the one that `git log -1 FILE` shows for the frozen file.
- * For 0.6.0 it is fcfd535. The files of 0.1.0 (50db4be) and 0.3.0 (d912524) are older than `make freeze`: `make build`
- * at those commits gives the programs, but not the same bytes.
+ * Run `make build` first. COMMIT is the one that `git log -1 FILE` shows for the frozen file.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -38,8 +36,7 @@ function build(commit: string): Buffer {
 function rebuild(commit: string | undefined): void {
   if (commit === undefined) throw new Error('give the commit or the tag of a release: see tools/freeze/rebuild.ts');
   const { version } = JSON.parse(git('show', `${commit}:package.json`)) as { version: ReleaseVersion };
-  // Releases without frozen data are older than `make freeze`, and their programs were packed in another way.
-  const versions = frozenVersions('programs').filter((release) => frozenVersions('data').includes(release));
+  const versions = frozenVersions('programs');
   if (!versions.includes(version)) {
     throw new Error(`${commit} has version ${version}, not one of ${versions.join(', ')}`);
   }

@@ -7,12 +7,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { open } from '@quorate/replica';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { transformSync } from 'rolldown/utils';
 import { userFolder } from './user-folder.js';
-
-const RECIPE_FILE = new URL('../../test/0.14.0/store.ts.txt', import.meta.url);
-/** Defines getStore(), as applications did before keepStore(). */
-const RECIPE = transformSync('store.ts', readFileSync(RECIPE_FILE, 'utf8')).code;
 
 function snippetOf(heading: string): string {
   const page = readFileSync(new URL('../../../../docs/guide/production.md', import.meta.url), 'utf8');
@@ -66,10 +61,11 @@ async function check(t: TestContext, cwd: string, program: string, bringStore: (
 test('getStore() and the adapters work once the previous process releases the data directory', async (t) => {
   const cwd = userFolder();
   const previous = await open({ dir: path.join(cwd, 'data') });
-  const program = `${RECIPE}
+  const program = `import { keepStore, open } from 'quorate';
+    const getStore = keepStore('late', () => open({ dir: process.env.DATA_DIR }));
     const [source, calls] = [getStore, [getStore]];
     ${ADAPTERS}
-    await (await getStore()).close();`;
+    await getStore.close();`;
   await check(t, cwd, program, () => previous.close());
 });
 

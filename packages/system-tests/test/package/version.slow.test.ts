@@ -36,8 +36,7 @@ test('a copy of the previous release is available for compatibility tests', () =
 });
 
 test('frozen programs do not pile up, while the data of every release stays', () => {
-  const releases = ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0'] as const;
-  assert.deepEqual(surplusPrograms(releases), ['0.8.0', '0.11.0']);
+  assert.deepEqual(surplusPrograms(['1.0.0', '1.1.0', '1.2.0']), ['1.0.0']);
   assert.deepEqual(surplusPrograms(frozenVersions('programs')), []);
 
   // The list starts with the first release that froze its data, and has no gap up to the previous release.

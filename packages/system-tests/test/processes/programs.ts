@@ -1,9 +1,7 @@
 /**
  * Provides the programs of the frozen releases and of this checkout, and switches members between them.
  *
- * The fixtures hold minified bundles. Those of 0.1.0 (commit 50db4be) and 0.3.0 (commit d912524) have at least the
- * files that `quorate serve` loads, and tools/freeze writes the later ones. Third-party packages use their current
- * versions.
+ * The fixtures hold the minified bundles that tools/freeze writes. Third-party packages use their current versions.
  */
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,12 +55,10 @@ export class Programs {
     return path.join(this.#folderOf(release), BUNDLES, 'quorate.js');
   }
 
-  /** Returns connect() of a release from 0.3.0 on. Its stores lack the methods that came later. */
+  /** Returns a release's connect(). Its stores lack the methods that came later. */
   async connectOf(release: ReleaseVersion): Promise<typeof connect> {
-    // The fixture of 0.3.0 lacks the client's entry point, so the bundler has named the file and the export.
-    const [name, exported] = release === '0.3.0' ? ['src-Ckf-dWn0.js', 't'] : ['client.js', 'connect'];
-    const file = path.join(this.#folderOf(release), BUNDLES, name);
-    return ((await import(pathToFileURL(file).href)) as Record<string, unknown>)[exported] as typeof connect;
+    const file = path.join(this.#folderOf(release), BUNDLES, 'client.js');
+    return ((await import(pathToFileURL(file).href)) as { connect: typeof connect }).connect;
   }
 
   remove(): void {

@@ -1,9 +1,10 @@
-/** Tests what a rate limit costs at a server, and that it works with the clients and servers of release 0.3.0. */
+/** Tests what a rate limit costs at a server, and that it works with the previous release's clients and servers. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { RateLimitOptions } from '@quorate/api';
 import { type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
+import { previousRelease } from '@quorate/testkit/releases/frozen';
 import { Programs, type Release } from './programs.js';
 
 type Limiter = Pick<ClientStore, 'rateLimit'>;
@@ -11,10 +12,9 @@ type Limiter = Pick<ClientStore, 'rateLimit'>;
 async function serve(
   t: TestContext,
   release: Release,
-  env: Readonly<Record<string, string>> = {},
 ): Promise<{ readonly old: Limiter; readonly ours: Limiter; readonly browser: Limiter; readonly address: string }> {
   const programs = new Programs();
-  const cluster = await programs.cluster([release], env);
+  const cluster = await programs.cluster([release]);
   const stores: Pick<ClientStore, 'close'>[] = [];
   t.after(async () => {
     await Promise.all(stores.map((store) => store.close()));
@@ -24,7 +24,7 @@ async function serve(
   for (const member of cluster.members) member.start();
   await cluster.waitReady();
   const [address = ''] = cluster.addresses();
-  const old = await (await programs.connectOf('0.3.0'))(address);
+  const old = await (await programs.connectOf(previousRelease()))(address);
   const ours = await connect(address);
   const browser = await connectFromBrowser(`http://${address}`);
   stores.push(old, ours, browser);
@@ -81,14 +81,7 @@ test('rate limits work on a server running the current release', async (t) => {
   });
 });
 
-for (const [name, release, env] of [
-  ['a server of release 0.3.0', '0.3.0', {}],
-  ['a cluster that is held at version 4', 'present', { QUORATE_CLUSTER_VERSION_MAX: '4' }],
-  ['a cluster that is held at version 6', 'present', { QUORATE_CLUSTER_VERSION_MAX: '6' }],
-] as const) {
-  test(`${name} enforces a rate limit for both old and new clients`, async (t) => {
-    const { old, ours, browser } = await serve(t, release, env);
-    assert.equal(await allowedOf([old, ours, browser], 18, 'shared', 10), 10);
-    assert.equal(await allowedOf([ours, browser], 18, 'bucket', 10, { algorithm: 'token-bucket' }), 10);
-  });
-}
+test('a server of the previous release enforces a rate limit for both old and new clients', async (t) => {
+  const { old, ours, browser } = await serve(t, previousRelease());
+  assert.equal(await allowedOf([old, ours, browser], 18, 'shared', 10), 10);
+});

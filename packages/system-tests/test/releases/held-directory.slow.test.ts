@@ -1,6 +1,6 @@
 /**
- * Tests that this release and 0.7.0 respect each other's lock on a data directory. Each system has its own kind of
- * lock.
+ * Tests that this release and the previous one respect each other's lock on a data directory. Each system has its own
+ * kind of lock.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -9,17 +9,17 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '@quorate/testkit';
-import { unpack } from '@quorate/testkit/releases/frozen';
+import { previousRelease, unpack } from '@quorate/testkit/releases/frozen';
 import { NodeProcess } from '../processes/node-process.js';
 
 // The old release finds its dependencies within the checkout. A link to them would not do, because Wine cannot make
 // one.
-const old = mkdtempSync(fileURLToPath(new URL('0.7.0-', import.meta.url)));
+const old = mkdtempSync(fileURLToPath(new URL('previous-', import.meta.url)));
 const data = mkdtempSync(path.join(tmpdir(), 'quorate-held-'));
 after(() => {
   for (const folder of [old, data]) rmSync(folder, { recursive: true, maxRetries: 5 });
 });
-unpack('programs', '0.7.0', old);
+unpack('programs', previousRelease(), old);
 
 const OLD = path.join(old, 'dist', 'programs', 'quorate.js');
 const PRESENT = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));

@@ -1,8 +1,8 @@
 /**
- * Tries ordinary heavy use on a member with a heap of 256 MiB, in frozen releases and in this checkout. Each use gets a
- * new member, and the client of the same release. Exits with 1 if this checkout fails a use.
+ * Tries ordinary heavy use on a member with a heap of 256 MiB, in the previous release and in this checkout. Each use gets
+ * a new member, and the client of the same release. Exits with 1 if this checkout fails a use.
  *
- *     node packages/system-tests/dist/test/soak/heavy-use.js [--releases 0.6.0,0.7.0,present] [--only watches]
+ *     node packages/system-tests/dist/test/soak/heavy-use.js [--releases present] [--only watches]
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -16,7 +16,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Client, ClientOptions } from '@quorate/client';
 import { ProcessCluster } from '@quorate/testkit';
-import { type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
+import { previousRelease, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const PASSWORD = 'a good password';
@@ -131,7 +131,10 @@ async function attempt(use: Use, hasUsers: boolean, programs: string, OwnClient:
 }
 
 const { values } = parseArgs({
-  options: { releases: { type: 'string', default: '0.6.0,0.7.0,present' }, only: { type: 'string', default: '' } },
+  options: {
+    releases: { type: 'string', default: `${previousRelease()},present` },
+    only: { type: 'string', default: '' },
+  },
 });
 for (const release of values.releases.split(',')) {
   const isPresent = release === 'present';

@@ -10,16 +10,22 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 export type ReleaseVersion = `${number}.${number}.${number}`;
-export type Part = 'programs' | 'data' | 'chart';
+export type Part = 'programs' | 'data' | 'chart' | 'cluster';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
-const ENCODINGS: Readonly<Record<Part, BufferEncoding>> = { programs: 'utf8', data: 'base64', chart: 'utf8' };
+const ENCODINGS: Readonly<Record<Part, BufferEncoding>> = {
+  programs: 'utf8',
+  data: 'base64',
+  chart: 'utf8',
+  cluster: 'base64',
+};
 
 export function frozenFile(part: Part, version: ReleaseVersion): string {
   const files: Readonly<Record<Part, string>> = {
     programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
     data: `packages/system-tests/test/fixtures/data-${version}.json.gz`,
     chart: `packages/system-tests/test/fixtures/chart-${version}.json.gz`,
+    cluster: `packages/system-tests/test/fixtures/cluster-${version}.json.gz`,
   };
   return path.join(ROOT, files[part]);
 }
@@ -60,12 +66,11 @@ export function clusterVersionOf(release: ReleaseVersion): number {
 }
 
 /**
- * Returns the releases whose programs need not stay frozen. The oldest of each cluster version stays, and so do the two
- * newest: the present release, and the previous one.
+ * Returns the releases whose programs need not stay frozen: all but the present release and the previous one. The
+ * previous one must outlast `make freeze`, because the tests of the tagged commit still upgrade from it.
  */
 export function surplusPrograms(oldestFirst: readonly ReleaseVersion[]): readonly ReleaseVersion[] {
-  const clusterVersions = oldestFirst.map(clusterVersionOf);
-  return oldestFirst.slice(0, -2).filter((_, at) => at > 0 && clusterVersions[at] === clusterVersions[at - 1]);
+  return oldestFirst.slice(0, -2);
 }
 
 export function pack(part: Part, files: ReadonlyMap<string, Buffer>): Buffer {

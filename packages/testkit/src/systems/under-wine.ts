@@ -20,7 +20,3 @@ type Resolve = (specifier: string, context: object) => Resolved;
 // Under Wine 8, a socket cannot connect if TCP keep-alive was switched on before.
 const { TCP } = (process as unknown as { binding(name: string): { TCP: { prototype: object } } }).binding('tcp_wrap');
 Object.assign(TCP.prototype, { setKeepAlive: (): number => 0 });
-
-// Release 0.7.0 makes a process report at its start, which can stall under Wine. On Windows, it finds nothing in the
-// report.
-Object.assign(process.report, { getReport: (): object => ({}) });
