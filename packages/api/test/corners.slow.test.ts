@@ -16,23 +16,17 @@ function wait({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
 }
 
-test('increment(), merge() and TTLs are emulated by the client only until the cluster is upgraded', async (t) => {
+test('increment(), merge() and TTLs are not emulated by the client, even in the first calls of a new store', async (t) => {
   const emulations = t.mock.method(EmulatedWrite.prototype, 'run').mock;
-  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgraded-'));
-  for (const clusterVersionMax of [2, 3]) {
-    const store = await open({ dir, clusterVersionMax });
-    await store.ready();
-    await waitUntil(() => store.cluster.status().clusterVersion === clusterVersionMax, 'the version is raised');
-    assert.equal(await store.kv.increment('n'), clusterVersionMax - 1);
-    assert.deepEqual(await store.kv.merge('user', { [`v${clusterVersionMax}`]: null }), {});
-    await store.kv.put('session', 'x', { ttlMs: 59_500 });
-    const { lease } = (await store.kv.get('session')) ?? assert.fail();
-    assert.equal((await store.leases.timeToLive(lease)).grantedSeconds, 60);
-    assert.equal(emulations.callCount(), clusterVersionMax === 2 ? 3 : 0);
-    emulations.resetCalls();
-    await store.close();
-  }
-  rmSync(dir, { recursive: true, force: true });
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-new-'));
+  const store = await open({ dir });
+  t.after(() => store.close().finally(() => rmSync(dir, { recursive: true, force: true })));
+  assert.equal(await store.kv.increment('n'), 1);
+  assert.deepEqual(await store.kv.merge('user', { gone: null }), {});
+  await store.kv.put('session', 'x', { ttlMs: 59_500 });
+  const { lease } = (await store.kv.get('session')) ?? assert.fail();
+  assert.equal((await store.leases.timeToLive(lease)).grantedSeconds, 60);
+  assert.equal(emulations.callCount(), 0);
 });
 
 for (const mode of MODES) {

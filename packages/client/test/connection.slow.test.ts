@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
 import { FrameType, Setting } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
-import { EtcdServers, QUORATE_ETCD, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
+import { EtcdServers, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
 import { Client, connect, op } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
@@ -263,24 +263,19 @@ for (const kind of KINDS) {
   });
 }
 
-for (const [name, command, skip] of [
-  ['etcd', ['etcd'], skipOf('etcd')],
-  ['cluster version 6', ['env', 'QUORATE_CLUSTER_VERSION_MAX=6', ...QUORATE_ETCD], false],
-] as const) {
-  test(`a write whose response is lost is never retried on ${name}`, { skip }, async (t) => {
-    const servers = await EtcdServers.start({ command });
-    t.after(() => servers.stop());
-    const relay = await Relay.to(t, servers.member(0).address);
-    // connect() asks whether the cluster takes tickets, and a Client finds out with its first write.
-    const clients = [await connect(relay.endpoint), new Client({ endpoints: [relay.endpoint] })];
-    t.after(() => Promise.all(clients.map((client) => client.close())));
-    for (const [at, { kv }] of clients.entries()) {
-      relay.loseNext();
-      await assert.rejects(kv.put(`key${at}`, 'value'), { kind: 'outcome-unknown' });
-      assert.deepEqual([relay.writes, (await kv.get(`key${at}`))?.version], [1, 1]);
-    }
-  });
-}
+test('a write whose response is lost is never retried on etcd', { skip: skipOf('etcd') }, async (t) => {
+  const servers = await EtcdServers.start({ command: ['etcd'] });
+  t.after(() => servers.stop());
+  const relay = await Relay.to(t, servers.member(0).address);
+  // connect() asks whether the cluster takes tickets, and a Client finds out with its first write.
+  const clients = [await connect(relay.endpoint), new Client({ endpoints: [relay.endpoint] })];
+  t.after(() => Promise.all(clients.map((client) => client.close())));
+  for (const [at, { kv }] of clients.entries()) {
+    relay.loseNext();
+    await assert.rejects(kv.put(`key${at}`, 'value'), { kind: 'outcome-unknown' });
+    assert.deepEqual([relay.writes, (await kv.get(`key${at}`))?.version], [1, 1]);
+  }
+});
 
 function sockets(): number {
   return process.getActiveResourcesInfo().filter((name) => name === 'TCPSocketWrap').length;

@@ -385,7 +385,7 @@ export class ContinuousBackup {
     const isSilent = clock.nowMs() - this.#leaderMessageAtMs > MISSED_PROGRESS_MESSAGES_MAX * limits.progressMs;
     const { clusterVersion } = state.store;
     if (clusterVersion < SINCE.continuousBackup) {
-      const problem = `backups need cluster version ${SINCE.continuousBackup}, and the cluster is at ${clusterVersion}: upgrade all members and remove any configured version limit`;
+      const problem = `backups need cluster version ${SINCE.continuousBackup}, and the cluster is at ${clusterVersion}: a leader raises the version once a majority of members is up`;
       // A new cluster raises its version within moments, so the initial version is reported only after a delay.
       return isSilent || clusterVersion > INITIAL_CLUSTER_VERSION ? { state: 'waiting', problem } : undefined;
     }

@@ -92,21 +92,19 @@ test('stale files in an unmounted mount point are not mistaken for the current b
   await again.isOk();
 });
 
-for (const clusterVersionMax of [6, 7]) {
-  test(`a leader refuses to upload to an outdated copy of the backup directory (cluster version ${clusterVersionMax})`, async (t) => {
-    const { point, start, swap } = machine(t);
-    const first = await start('data', 'point', { clusterVersionMax });
-    await first.isOk();
-    await first.member.close();
-    cpSync(point, path.join(point, '../other'), { recursive: true });
-    swap();
-    const second = await start('data', 'point', { clusterVersionMax });
-    await second.isOk();
-    await second.member.close();
-    swap();
-    await (await start('data', 'point', { clusterVersionMax })).fails(/\.generation-2/);
-  });
-}
+test('a leader refuses to upload to an outdated copy of the backup directory', async (t) => {
+  const { point, start, swap } = machine(t);
+  const first = await start('data', 'point');
+  await first.isOk();
+  await first.member.close();
+  cpSync(point, path.join(point, '../other'), { recursive: true });
+  swap();
+  const second = await start('data', 'point');
+  await second.isOk();
+  await second.member.close();
+  swap();
+  await (await start('data', 'point')).fails(/\.generation-2/);
+});
 
 test('a cluster restored from a snapshot also detects an unmounted backup directory', async (t) => {
   const { point, start, swap } = machine(t);

@@ -218,14 +218,6 @@ test("a new leader warns and takes a full backup if its backup storage differs f
   assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /check that all members use the same backup storage/);
 });
 
-test('the backup stays in the `waiting` state while the cluster version is below 6', async () => {
-  const backed = new BackedUpCluster({ settings: { versions: { lowest: 1, highest: 5 }, clusterVersionMax: 5 } });
-  await backed.write(1, 2_000);
-  assert.equal(backed.status().state, 'waiting');
-  assert.match(backed.status().problem ?? '', /need cluster version 6, and the cluster is at 5/);
-  assert.deepEqual([backed.bucket.files.size, backed.leader.replica?.state.directory.timeline], [0, undefined]);
-});
-
 test('the CORRUPT alarm pauses full backups, but not log uploads', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 3_000 } });
   const alarm = (action: 'activate' | 'deactivate'): void => {

@@ -113,8 +113,8 @@ export class Quarantine {
   }
 
   /**
-   * Whether to ignore a leadership transfer to this quarantined member. A leader of release 0.6.0 offers the leadership
-   * to any voter.
+   * Whether to ignore a leadership transfer to this quarantined member. The leader may have chosen it just
+   * before the result of the check.
    */
   ignores({ type }: Message): boolean {
     return this.refusal !== undefined && type === 'timeout-now';

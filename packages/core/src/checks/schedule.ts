@@ -32,8 +32,8 @@ export function isCheckDue(last: CheckRecord | undefined, situation: ScheduleInp
   if (wasReplaced && situation.areAllMembersReady()) return true;
 
   if (intervalMs === 0) return false;
-  // Check soon after an upgrade. Release 0.6.0 did not record which states are copies, so its members count as one
-  // witness until their hashes match.
+  // Check soon after an upgrade. A stored check without `witnesses` does not say which states are copies, so the
+  // members count as one witness until their hashes match.
   if (last?.clusterVersion !== clusterVersion || last.witnesses === undefined) {
     return runningMs >= Math.min(intervalMs, SETTLE_MS);
   }

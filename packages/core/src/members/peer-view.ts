@@ -1,8 +1,6 @@
 /**
  * The response to a membership query (transport/src/tcp/query.ts), sent by a running or bootstrapping member. Encoded
  * as JSON so that later releases can add fields.
- *
- * Release 0.2.0 reads a view of at most 64 KiB.
  */
 import { type MemberId, type Raft } from '@quorate/raft';
 import { isPublication } from '../common/log-entries.js';
@@ -36,7 +34,7 @@ export interface PeerView {
   readonly members: readonly KnownMember[];
   /** True if the member id in the query has been removed from the cluster. */
   readonly isRemoved: boolean;
-  /** True if the responding member cannot renew the lock of its data directory. Absent up to release 0.12.0. */
+  /** True if the responding member cannot renew the lock of its data directory. */
   readonly mayHaveLostDirectory?: boolean;
 }
 

@@ -9,8 +9,6 @@
  * A timeout cannot distinguish a lost chunk from one on a slow link. So a transfer that waits sends a probe: an empty
  * chunk with an unused transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is
  * lost if a later probe has come back and the chunk is still not acknowledged. Only then is it sent again [N6].
- *
- * A receiver of release 0.9.0 or earlier rejects probes while it writes, so on a slow disk it gets chunks twice.
  */
 
 import type { Tracer } from '@quorate/io';

@@ -9,11 +9,12 @@ import { withFallback } from '@quorate/api/common';
 import { outcomeUnknown } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
+import { VERSIONS } from '@quorate/transport/wire';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
 import { type LongWaiter, UserDoor } from '../../src/member/user-door.js';
 
 /** Opens a cluster of two members. `start` opens one of them again. */
-async function pair(t: TestContext, clusterVersionMax: number) {
+async function pair(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
   const cluster = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const opened: MemberStore[] = [];
@@ -27,7 +28,6 @@ async function pair(t: TestContext, clusterVersionMax: number) {
       dir: join(root, `${at}`),
       cluster,
       peer,
-      clusterVersionMax,
       heartbeatMs: 40,
       electionMs: STEADY_ELECTION_MS,
     });
@@ -35,34 +35,32 @@ async function pair(t: TestContext, clusterVersionMax: number) {
     return store;
   };
   const [store, other] = await Promise.all([start(0), start(1)]);
-  await waitUntil(() => store.cluster.status().clusterVersion === clusterVersionMax, 'the cluster version');
+  await waitUntil(() => store.cluster.status().clusterVersion === VERSIONS.highest, 'the cluster version');
   return { store, other, start };
 }
 
-for (const version of [6, 7]) {
-  test(`calls wait for a leader until their deadline, at cluster version ${version}`, async (t) => {
-    const { store, other, start } = await pair(t, version);
-    await other.close();
-    // This read ends when the member begins to refuse requests.
-    await new Promise((resolve) => store.door.read('linearizable', resolve));
-    const calls = Promise.all([
-      store.kv.increment('count'),
-      store.kv.get('a'),
-      store.kv.range({ prefix: 'a' }),
-      store.txn().do(op.get('a')).commit(),
-      store.leases.grant({ ttlMs: 60_000 }),
-      store.leases.list(),
-    ]);
-    await assert.rejects(store.kv.put('late', '', { deadlineMs: 100 }), { kind: 'unavailable' });
-    await assert.rejects(store.kv.get('late', { deadlineMs: 100 }), { kind: 'unavailable' });
-    await start(1);
-    assert.equal((await calls)[0], 1);
-    assert.equal(await store.kv.get('late'), undefined);
-  });
-}
+test('calls wait for a leader until their deadline', async (t) => {
+  const { store, other, start } = await pair(t);
+  await other.close();
+  // This read ends when the member begins to refuse requests.
+  await new Promise((resolve) => store.door.read('linearizable', resolve));
+  const calls = Promise.all([
+    store.kv.increment('count'),
+    store.kv.get('a'),
+    store.kv.range({ prefix: 'a' }),
+    store.txn().do(op.get('a')).commit(),
+    store.leases.grant({ ttlMs: 60_000 }),
+    store.leases.list(),
+  ]);
+  await assert.rejects(store.kv.put('late', '', { deadlineMs: 100 }), { kind: 'unavailable' });
+  await assert.rejects(store.kv.get('late', { deadlineMs: 100 }), { kind: 'unavailable' });
+  await start(1);
+  assert.equal((await calls)[0], 1);
+  assert.equal(await store.kv.get('late'), undefined);
+});
 
 test('writes on a member that is still catching up get request ids and keep their order', async (t) => {
-  const { store } = await pair(t, 7);
+  const { store } = await pair(t);
   const dir = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
   const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
   const late = await open({ dir, name: 'late', peer, join: (request) => store.cluster.join(request) });
@@ -73,7 +71,7 @@ test('writes on a member that is still catching up get request ids and keep thei
 });
 
 test('after a lost response, put() is retried successfully and append() is not applied twice', async (t) => {
-  const { store } = await pair(t, 7);
+  const { store } = await pair(t);
   const put = Reflect.get(UserDoor.prototype, 'put');
   function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {
     const lose = (): void => waiter.done(outcomeUnknown);

@@ -9,6 +9,7 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { encodeMembers, MemberList, removalContext } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
+import { VERSIONS } from '@quorate/transport/wire';
 import { type Member, type OpenOptions, open, restore } from '../../src/index.js';
 
 const NAMES = ['a', 'b', 'c'] as const;
@@ -149,24 +150,20 @@ it('[M9] forceNewCluster is ignored if it was also set on the previous start', a
   await assert.rejects(alone.cluster.join(request), /b was removed by an operator/);
 });
 
-for (const [clusterVersionMax, mayRejoin, isTaken] of [
-  [4, false, false],
-  [4, true, true],
-  [3, false, true],
-] as const) {
-  it(`a member removed with mayRejoin: ${mayRejoin} ${isTaken ? 'can' : 'cannot'} rejoin at cluster version ${clusterVersionMax}`, async (t) => {
+for (const mayRejoin of [false, true]) {
+  it(`a member removed with mayRejoin: ${mayRejoin} ${mayRejoin ? 'can' : 'cannot'} rejoin`, async (t) => {
     const machines = new Machines(t, await freePorts(3));
-    const first = await machines.start('a', { clusterVersionMax });
-    await waitUntil(() => first.cluster.status().clusterVersion === clusterVersionMax, 'the version is raised');
+    const first = await machines.start('a');
+    await waitUntil(() => first.cluster.status().clusterVersion === VERSIONS.highest, 'the version is raised');
     const request = { name: 'b', peerAddress: '127.0.0.1:1', instance: 'first' };
     const { memberId: formerId } = await first.cluster.join(request);
     await first.cluster.remove(formerId, { mayRejoin });
     await machines.stop('a');
-    const leader = await machines.start('a', { clusterVersionMax });
+    const leader = await machines.start('a');
     await leader.ready();
     const returning = leader.cluster.join({ ...request, instance: 'second', formerId });
-    if (!isTaken) await assert.rejects(returning, { code: 'invalid-argument', message: /empty its data directory/ });
-    const { members } = await (isTaken ? returning : leader.cluster.join({ ...request, instance: 'emptied' }));
+    if (!mayRejoin) await assert.rejects(returning, { code: 'invalid-argument', message: /empty its data directory/ });
+    const { members } = await (mayRejoin ? returning : leader.cluster.join({ ...request, instance: 'emptied' }));
     assert.deepEqual(members.map(({ name }) => name).toSorted(), ['a', 'b']);
   });
 }

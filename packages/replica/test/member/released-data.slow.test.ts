@@ -15,6 +15,7 @@ import { waitUntil } from '@quorate/testkit';
 import { VERSIONS } from '@quorate/transport/wire';
 import { recoverWal } from '@quorate/wal';
 import { directDoor, type Member, open } from '../../src/index.js';
+import { readDirectoryState } from '../../src/starting.js';
 
 // Tests run from dist, but the fixtures are in the source directory.
 const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
@@ -75,9 +76,15 @@ test('[D1] a log written by version 0.1.0 opens even if its entries precede the 
   }));
 
 /** Returns the id of each lease, followed by its user. */
+function leasesIn(store: Pick<Store, 'leases'>): string[] {
+  return store
+    .leases()
+    .map(({ lease, user = '' }) => `${lease}${user}`)
+    .toSorted();
+}
+
 function leasesOf({ door }: Member): string[] {
-  const leases = directDoor(door).store().leases();
-  return leases.map(({ lease, user = '' }) => `${lease}${user}`).toSorted();
+  return leasesIn(directDoor(door).store());
 }
 
 /**
@@ -93,13 +100,14 @@ test('leases from version 0.3.0 stay unchanged until the cluster version is rais
         .map((name) => readFileSync(join(dir, name)))
         .map((bytes) => bytes[bytes.indexOf('QSTR') + 4] as number);
     assert.deepEqual(formats(), [4]);
-    let member = await open({ dir, name: 'm', clusterVersionMax: 3 });
+    // A running leader raises the version at once, so only an offline read shows the replay by the old rules.
+    const { store } = readDirectoryState(dir, () => {}).state;
+    assert.deepEqual([store.clusterVersion, leasesIn(store)], [3, ['1', '2', '3', '4', '5']]);
+
+    const snapshots: string[] = [];
+    const trace = { event: (name: string) => void (name === 'snapshot-end' && snapshots.push(name)) };
+    let member = await open({ dir, name: 'm', snapshotLogBytesMin: 1, trace });
     try {
-      assert.deepEqual(leasesOf(member), ['1', '2', '3', '4', '5']);
-      await member.close();
-      const snapshots: string[] = [];
-      const trace = { event: (name: string) => void (name === 'snapshot-end' && snapshots.push(name)) };
-      member = await open({ dir, name: 'm', snapshotLogBytesMin: 1, trace });
       while (leasesOf(member).length > 3) await sleep(10);
       const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
       const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };

@@ -11,8 +11,8 @@ import { VERSIONS } from '@quorate/transport/wire';
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
 
-test('the reference lists a distinct release for every cluster version', () => {
-  const rows = [...read('docs/reference/cluster-versions.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
+test('the manual lists a distinct release for every cluster version', () => {
+  const rows = [...read('docs/internals/cluster-versions.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   const releases = rows.map(([, , release = '']) => release);
   assert.equal(Number(rows.at(-1)?.[1]), VERSIONS.highest);
   assert.equal(new Set(releases).size, VERSIONS.highest);

@@ -10,7 +10,7 @@ import { secureStart } from '@quorate/server/running';
 import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Machines, WITHOUT_MACHINES } from '../first-day/machines.js';
-import { expectStatus, shortLivedCommand } from './support.js';
+import { shortLivedCommand } from './support.js';
 
 const FIRST = { QUORATE_ROOT_PASSWORD: 'the first password' };
 
@@ -70,28 +70,21 @@ it('a root password does not open a port while authentication is disabled', { sk
     process.kill(server.pid, 'SIGTERM');
     await waitUntil(() => server.exitCode !== undefined, 'the server stops');
   };
-  const status = (): Promise<string> => machines.run(1, "curl -so /dev/null -w '%{http_code}' 10.0.0.1:2379/key/a");
+  const status = (url = '/key/a', flags = ''): Promise<string> =>
+    machines.run(1, `curl -so /dev/null -w '%{http_code}' ${flags} 10.0.0.1:2379${url}`);
 
   await serve('', /"msg":"ready"/, async () => {
     await machines.run(0, 'quorate auth disable --user root:a-good-password --endpoint 10.0.0.1:2379');
     assert.equal(await status(), '404');
   });
-  await serve('', /QUORATE_TRUSTED_NETWORK=true/, async () => assert.equal(await status(), '503'));
+  await serve('', /QUORATE_TRUSTED_NETWORK=true/, async () => {
+    for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) assert.equal(await status(url), '503', url);
+    assert.equal(await status('/livez'), '200');
+    const body = JSON.stringify({ follower_id: 'stranger', follower_addr: '10.0.0.2:1' });
+    const json = "-H 'accept: application/json' -H 'content-type: application/json'";
+    assert.equal(await status('/register-follower', `${json} -d '${body}'`), '403');
+  });
   await serve('QUORATE_TRUSTED_NETWORK=true', /"msg":"ready"/, async () => assert.equal(await status(), '404'));
-});
-
-it('a member rejects client and join requests if it fails to enable authentication', async (t) => {
-  const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2', SERVICE_RAFT_TIMEOUT: '2s' });
-  await member.waitLog(/cannot enable authentication.*cluster version 3/);
-  for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) {
-    expectStatus(await member.call({ method: 'GET', path: url }), 503);
-  }
-  expectStatus(await member.call({ method: 'GET', path: '/livez' }), 200);
-  const body = { follower_id: 'stranger', follower_addr: '127.0.0.1:1' };
-  expectStatus(
-    await member.call({ method: 'POST', path: '/register-follower', headers: { accept: 'application/json' }, body }),
-    403,
-  );
 });
 
 const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {

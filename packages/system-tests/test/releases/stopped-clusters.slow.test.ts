@@ -8,10 +8,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
+import type { MemberStatus } from '@quorate/replica';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { unpack } from '@quorate/testkit/releases/frozen';
 import { momentOf, ROOT_USER, type StateAtRevision } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { VERSIONS } from '@quorate/transport/wire';
 import { shortLivedCommand } from '../processes/support.js';
 
 /** The file `expected.json` beside the members' directories. */
@@ -22,6 +24,12 @@ interface StoppedCluster {
 
 const ENV = { QUORATE_SEGMENT_BYTES: '65536', QUORATE_JOIN_TOKEN: 'the-token-of-all-members' };
 const LOGIN = `${ROOT_USER.user}:${ROOT_USER.password}`;
+
+async function versionAt({ address }: ProcessMember, isAuthEnabled: boolean): Promise<number> {
+  const headers = isAuthEnabled ? { authorization: `Basic ${Buffer.from(LOGIN).toString('base64')}` } : {};
+  const response = await fetch(`http://${address}/cluster/status`, { headers });
+  return ((await response.json()) as Partial<MemberStatus>).clusterVersion ?? 0;
+}
 
 for (const [release, version] of [
   ['0.1.0', 1],
@@ -40,6 +48,10 @@ for (const [release, version] of [
 
     const servesAll = async (member: ProcessMember): Promise<void> => {
       await member.waitReady();
+      await cluster.waitFor(
+        async () => (await versionAt(member, isAuthEnabled)) >= VERSIONS.lowest,
+        'the version rises',
+      );
       await using store = await connect({ endpoints: [member.address], ...(isAuthEnabled && { auth: ROOT_USER }) });
       assert.deepEqual(await momentOf(store), latest, member.name);
     };

@@ -58,9 +58,9 @@ export function previousRelease(): ReleaseVersion {
   return previous;
 }
 
-/** Returns a release's highest cluster version, from the table in the reference. */
+/** Returns a release's highest cluster version, from the table in the internals. */
 export function clusterVersionOf(release: ReleaseVersion): number {
-  const page = readFileSync(path.join(ROOT, 'docs', 'reference', 'cluster-versions.md'), 'utf8');
+  const page = readFileSync(path.join(ROOT, 'docs', 'internals', 'cluster-versions.md'), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   return Number(rows.findLast(([, , first = '']) => compareVersions(first, release) <= 0)?.[1]);
 }

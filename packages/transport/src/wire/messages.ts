@@ -106,10 +106,7 @@ export interface HashMessage {
   readonly status: 'hashing' | 'done' | 'missed';
   /** 0 unless the status is `done`. */
   readonly hash: number;
-  /**
-   * Present only if the status is `done` and the check entry asks for origins. A leader of release 0.6.0 cannot read
-   * it.
-   */
+  /** Present only if the status is `done`. */
   readonly origin?: Origin;
 }
 

@@ -144,12 +144,6 @@ describe('a member with damaged files', () => {
     await assert.rejects(members.open(2, { dir: copy }), { code: 'removed' });
   });
 
-  it('is not repaired below cluster version 6', async (t) => {
-    const members = await Members.start(t, 3, { clusterVersionMax: 5 });
-    await damage(members, 2);
-    await assert.rejects(members.open(2), { message: /a repair needs cluster version 6, and the cluster is at 5$/ });
-  });
-
   it('is not repaired if it was removed from the cluster or its files are incompatible', async (t) => {
     const members = await Members.start(t, 3);
     const dir = members.dirOf(2);

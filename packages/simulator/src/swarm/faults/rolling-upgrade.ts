@@ -1,7 +1,6 @@
 /**
- * Fault plan: members start on an old release and are upgraded one at a time, first to the current release and then to
- * a future one. Some upgrades are rolled back. A rollback is allowed as long as at least one member has not been
- * upgraded.
+ * Fault plan: members are upgraded one at a time, from the current release to a future one. Some upgrades are rolled
+ * back. A rollback is allowed as long as at least one member has not been upgraded.
  */
 import { require } from '../../checks/violation.js';
 import { NEWEST_RELEASE } from '../../world/releases.js';
