@@ -2,8 +2,7 @@
  * Takes over a data directory from a previous owner that may still be alive. That owner may be merely paused, with a
  * disk write still in flight.
  *
- * Kernel locks cannot show whether an owner is alive if it ran on another machine, or ran Quorate 0.1.0 in another
- * container.
+ * Kernel locks cannot show whether an owner is alive if it ran on another machine, or took no kernel lock.
  */
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
@@ -29,7 +28,7 @@ export class FormerHolders implements ForeignLockFiles {
 
   /**
    * Returns the mtimes of the lock file and the log files as one string. The string keeps changing while the lock
-   * file's owner is active. The log files are included because Quorate 0.1.0 never renews its lock file.
+   * file's owner is active. The log files count too, because an owner that writes is alive even if it renews nothing.
    */
   fingerprintOf(lockFile: string): string | undefined {
     const renewed = modifiedMs(join(this.#directory, lockFile));

@@ -4,11 +4,6 @@
  *   lock-<process id>-<random digits>        the lock file: a description of the process, as JSON; renewed each second
  *   lock-<process id>-<random digits>.held   the file that carries the kernel lock (kernel-lock.ts)
  *   lock-<process id>-<random digits>.taken  a lock file that another process has revoked
- *
- * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore
- * respects the lock file of a newer Quorate version, provided that both processes run in the same container.
- *
- * From another container, a 0.1.0 process takes the directory, and the newer process stops.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -22,10 +17,7 @@ export interface LockOwner {
   readonly startTime: string;
   /** The machine's current boot id, from /proc; '' on systems without /proc. */
   readonly boot: string;
-  /**
-   * Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate
-   * 0.1.0.
-   */
+  /** Name of the machine or container. A torn lock file lacks it, and so does one with only the three fields above. */
   readonly host?: string;
   /** True if only one machine can mount the directory's file system. */
   readonly isLocal?: boolean | undefined;
@@ -35,11 +27,10 @@ export interface LockOwner {
   readonly mayAttach?: boolean;
 }
 
-const LOCK_FILE_NAME = /^lock-(\d+)-(\d*)$/;
+const LOCK_FILE_NAME = /^lock-(\d+)-\d*$/;
 export const KERNEL_LOCK_SUFFIX = '.held';
 export const REVOKED_SUFFIX = '.taken';
 /** Positions in the array returned by readProcStat(). That array starts at field 3 of /proc/<pid>/stat. */
-const STATE_FIELD = 0;
 const START_TIME_FIELD = 22 - 3;
 
 /** File systems that only one machine can mount: ext2 to ext4, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, Bcachefs. */
@@ -75,7 +66,7 @@ export function listRevokedLockFiles(directory: string): readonly string[] {
 
 /**
  * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file
- * name instead. File names from version 0.1.0 also contain the process's start time.
+ * name instead.
  */
 export function readLockFile(directory: string, name: string, own: LockOwner): LockOwner {
   try {
@@ -88,8 +79,8 @@ export function readLockFile(directory: string, name: string, own: LockOwner): L
     // The content is unreadable: fall back to the file name.
   }
 
-  const [, pid, startTime = ''] = LOCK_FILE_NAME.exec(name) ?? [];
-  const named = { pid: Number(pid), startTime, boot: '', mayAttach: true };
+  const [, pid] = LOCK_FILE_NAME.exec(name) ?? [];
+  const named = { pid: Number(pid), startTime: '', boot: '', mayAttach: true };
   return existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`))
     ? { ...named, isHeld: true, isLocal: own.isLocal }
     : named;
@@ -119,7 +110,7 @@ export async function checkLockOwner(
   const isDeleted =
     operatingSystem().kernelLock !== 'socket' && !existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`));
   if (owner.isHeld === true && isDeleted) return { state: 'unknown', owner };
-  return { state: owner.isHeld === undefined ? stateByProcess(owner, own) : stateByLock(owner, own), owner };
+  return { state: stateByLock(owner, own), owner };
 }
 
 /**
@@ -132,24 +123,13 @@ function wasDeleted(directory: string, name: string): boolean {
 
 /**
  * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has
- * certainly ended, and `unknown` if the owner may be running elsewhere.
+ * certainly ended, and `unknown` if the owner may be running elsewhere. A lock file without `isHeld` proves nothing, so
+ * it is taken over only once nobody renews it.
  */
 function stateByLock(owner: LockOwner, own: LockOwner): LockOwnerState {
   const isSameKernel = owner.boot === own.boot && (own.boot !== '' || owner.host === own.host);
   const isLocalToBoth = owner.isLocal === true && own.isLocal === true;
   return owner.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
-}
-
-/**
- * Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel
- * locks.
- */
-function stateByProcess(owner: LockOwner, own: LockOwner): LockOwnerState {
-  if (owner.boot !== '' && owner.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
-  if (isRunning(owner)) return 'alive';
-  // No process has this id here, but the lock file's owner may be running in another container. Containers exist only
-  // on systems with /proc, so on any other system the owner is dead.
-  return own.boot === '' ? 'dead' : 'unknown';
 }
 
 /** Deletes a lock file, revoked or not, and the `.held` file that carries its kernel lock. */
@@ -169,20 +149,6 @@ function isLocal(directory: string): boolean {
   } catch {
     return false;
   }
-}
-
-function isRunning(owner: LockOwner): boolean {
-  try {
-    process.kill(owner.pid, 0);
-  } catch (error) {
-    // EPERM: the process exists and belongs to another user.
-    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
-  }
-  const stat = readProcStat(owner.pid);
-  // A zombie: the process has ended, and its parent has not read the exit code yet.
-  if (stat[STATE_FIELD] === 'Z') return false;
-  const startTime = stat[START_TIME_FIELD] ?? '';
-  return startTime === '' || owner.startTime === '' || startTime === owner.startTime;
 }
 
 function startTimeOf(pid: number): string {

@@ -55,7 +55,7 @@ export class OwnLockFile {
    * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only
    * when it next renews the file.
    *
-   * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
+   * Only Linux gets the watch: there, a process in another container may remove the directory or take it over.
    */
   watch(changed: () => void): void {
     if (!operatingSystem().hasContainers) return;

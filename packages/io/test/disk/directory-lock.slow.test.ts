@@ -118,7 +118,7 @@ async function lockAndRelease(folder: string, options = { takeoverTimeoutMs: TAK
   (await lockDirectory(folder, options)).release();
 }
 
-/** Writes a lock file in the format of version 0.1.0. */
+/** Writes a lock file that has only three fields, and no kernel lock. */
 function oldClaim(folder: string, claim: { pid: number; startTime: string; boot: string }): string {
   const name = `lock-${claim.pid}-${claim.startTime}`;
   fs.writeFileSync(join(folder, name), JSON.stringify(claim));
@@ -241,22 +241,15 @@ describe('data directory lock', () => {
     }));
 });
 
-describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip }, () => {
-  test('[D2] a lock is not taken over while its owner is running', () =>
-    withFolder(async (folder) => {
-      const pid = process.ppid;
-      oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: currentBoot() });
-      await assert.rejects(lockDirectory(folder), refusedFor(pid));
-    }));
-
-  test('a lock from an earlier boot is taken over immediately', SOON, () =>
+describe('data directory lock: lock files without a kernel lock', { skip: linuxSkip }, () => {
+  test('a stale or torn lock file is taken over once nobody renews it', () =>
     withFolder(async (folder) => {
       const pid = process.ppid;
       oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: 'an earlier one' });
-      await lockAndRelease(folder, AT_ONCE);
+      fs.writeFileSync(join(folder, `lock-${pid}-7`), '{"pid":');
+      await lockAndRelease(folder);
       assert.deepEqual(fs.readdirSync(folder), []);
-    }),
-  );
+    }));
 
   test('[D2] a lock is not taken over while an unknown process is writing to the write-ahead log', (t) =>
     withFolder(async (folder) => {
@@ -279,7 +272,7 @@ describe('data directory lock: lock files from version 0.1.0', { skip: linuxSkip
       assert.deepEqual(fs.readdirSync(folder), ['wal']);
     }));
 
-  test('[D2] new lock files contain the fields that version 0.1.0 reads', () =>
+  test('[D2] new lock files contain the fields that the previous release requires', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
       const name = fs.readdirSync(folder).find((one) => /^lock-\d+-\d*$/.test(one)) as string;
