@@ -14,7 +14,7 @@ const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process
 // The deadline is shorter than the pod's grace period, so that the member can still stop in peace.
 const deadline = Date.now() + 45_000;
 // Exit codes of `quorate`.
-const [OK, USAGE, NOT_FOUND] = [0, 2, 3];
+const [OK, NOT_FOUND] = [0, 3];
 
 function askKubernetes() {
   const options = {
@@ -53,9 +53,7 @@ function quorate(...words) {
 
 async function remove(name) {
   for (;;) {
-    const tried = quorate('member', 'remove', name, '--rejoin');
-    // An image before 0.4.0 refuses the flag, and lets every removed member rejoin.
-    const { status, stderr, error } = tried.status === USAGE ? quorate('member', 'remove', name) : tried;
+    const { status, stderr, error } = quorate('member', 'remove', name, '--rejoin');
     if (status === OK || status === NOT_FOUND) return;
     if (Date.now() >= deadline) {
       throw new Error(`${name} is still a member, remove it with quorate member remove ${name}: ${error ?? stderr}`);

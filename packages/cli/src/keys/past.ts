@@ -65,10 +65,9 @@ export async function resolveRevision(
   }
   if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));
 
-  // Status 403 may also mean an older release, which requires root for every unknown route.
-  const reason = [200, 403, 404].includes(response.status)
-    ? '--at requires Quorate 0.6.0 or later: this server does not report revision timestamps ' +
-      `(${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
+  // etcd has no such route, and a proxy in front of it may respond with a page of its own.
+  const reason = [200, 404].includes(response.status)
+    ? `--at requires Quorate: this server does not report revision timestamps (HTTP ${response.status})`
     : errorTextOf(response);
   const Failure = error === 'wrong-clock' ? WrongClockFailure : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);

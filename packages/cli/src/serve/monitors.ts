@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/io/node';
 import { errorFields } from '@quorate/server/common';
-import { type Config, withDefaults } from '@quorate/server/config';
+import type { Config } from '@quorate/server/config';
 import {
   createLog,
   DURATION_PLACEHOLDER,
@@ -20,7 +20,7 @@ const EMPTY_FILE_GRACE_MS = 30_000;
 
 /** Starts both monitors. Returns a function that stops watching the settings file. */
 export function startMonitors(config: Config, live: LiveSettings, log: Log): () => void {
-  const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = withDefaults(config);
+  const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = config;
   if (raftStoreDir !== undefined) {
     const write = (line: string): void =>
       logBlockedThread(diskTimeoutMs, line, (error) =>

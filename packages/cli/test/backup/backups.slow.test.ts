@@ -157,8 +157,6 @@ test('bestSurvivor() picks the member with the most up-to-date log', () => {
   const lagging = { name: 'lagging', lastTerm: 3, lastIndex: 12, appliedIndex: 12 };
   const best = { name: 'best', lastTerm: 3, lastIndex: 16, appliedIndex: 9 };
   assert.equal(bestSurvivor([deposed, lagging, best]), best);
-  const old = { name: 'old', lastIndex: 99, appliedIndex: 9 };
-  assert.deepEqual([bestSurvivor([old, best]), bestSurvivor([old])], [undefined, old]);
 });
 
 test("a warning is shown when a backup is missing the last entries of the member's log", () => {

@@ -58,7 +58,7 @@ test('--at fails with a clear error if the server does not report revision times
     `127.0.0.1:${(server.address() as AddressInfo).port}`,
   ]);
   assert.equal(code, 1);
-  assert.match(err, /--at requires Quorate 0\.6\.0 or later.*; use --revision/);
+  assert.match(err, /--at requires Quorate: .*; use --revision/);
 });
 
 test('looking up a revision by time fails if revision timestamps are missing or in the future', () => {

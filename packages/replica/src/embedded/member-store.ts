@@ -46,7 +46,7 @@ export class MemberStore extends Store implements Member {
 
   declare readonly kv: MemberKv;
   /** The cluster's status and membership. */
-  readonly cluster: Required<Cluster>;
+  readonly cluster: Cluster;
   /** Users and roles. */
   readonly auth: MemberAuth;
   /** The low-level interface, for servers that translate a protocol. */
@@ -67,7 +67,7 @@ export class MemberStore extends Store implements Member {
     this.#member = member;
     this.#dir = options.dir;
     this.#backend = backend;
-    this.cluster = member.cluster as Required<Cluster>;
+    this.cluster = member.cluster;
     this.auth = new MemberAuth(member, options.repeated);
     this.door = member.door;
     this.stopped = member.stopped;

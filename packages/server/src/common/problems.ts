@@ -101,12 +101,11 @@ export function lagOf(appliedIndex: number, views: readonly Pick<MemberStatus, '
 export type MemberLogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
 
 /**
- * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be
- * determined. Terms come first, as in an election: a deposed leader may have the longest log, full of entries that were
- * never committed.
+ * Returns the member whose log has every acknowledged write that any of them has, or undefined if there is none.
+ * Terms come first, as in an election: a deposed leader may have the longest log, full of entries that were never
+ * committed.
  */
 export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]): View | undefined {
-  if (views.length > 1 && views.some(({ lastTerm }) => lastTerm === undefined)) return undefined;
   return views.toSorted(
     (left, right) =>
       (right.lastTerm ?? 0) - (left.lastTerm ?? 0) ||
@@ -126,7 +125,7 @@ export function survivorAdvice(best: MemberLogEnd | undefined, refusing: string 
     );
   }
   if (best === undefined) {
-    return 'cannot determine which member to keep: releases before 0.4.0 do not report the last term of their log';
+    return 'cannot determine which member to keep: no member reports its log';
   }
   return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that respond`;
 }

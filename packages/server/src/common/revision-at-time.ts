@@ -22,9 +22,7 @@ export function revisionAtTime(
 ): RevisionLookup {
   const earliestMs = dates?.earliestMs;
   if (dates === undefined || earliestMs === undefined) {
-    const message =
-      'no dates of revisions have been recorded yet: recording starts at cluster version 6, ' +
-      'once all members run release 0.6.0 or later';
+    const message = 'no dates of revisions have been recorded yet';
     return { error: 'no-dates', message };
   }
 

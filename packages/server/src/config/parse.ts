@@ -10,15 +10,7 @@ import { isUnexpanded, reportMistypedSecuritySettings, reportUnknown } from './d
 import { type Problems, type RawValue, valueOf } from './raw-value.js';
 import { checkRelations } from './relations.js';
 import { checkIgnoredMemberLists, missingSettings } from './required.js';
-import {
-  type Config,
-  runsAlone,
-  type Setting,
-  type SettingKey,
-  settingKeys,
-  settings,
-  withDefaults,
-} from './settings.js';
+import { type Config, runsAlone, type Setting, type SettingKey, settingKeys, settings } from './settings.js';
 import {
   awsVariablesIn,
   type ConfigSources,
@@ -139,13 +131,16 @@ export function parseSettings(
 export function parseEtcdSettings(
   { env, readFile }: Pick<ConfigSources, 'env' | 'readFile'>,
   problems: Problems,
-): Required<Config> {
+): Config {
   const given = Object.entries(env).flatMap(([name, text]) => (text ? [[name, { readings: [text] }] as const] : []));
   const keys = settingKeys.filter((key) => settings[key].etcd === undefined);
   const variables = { path: 'environment', values: new Map(given) };
   const config = valuesOf(keys, { flags: {}, env: {}, readFile }, variables, problems);
   checkBackupRelations(config, problems.errors, problems.warnings);
-  return withDefaults(config as Config);
+
+  // The settings that etcd has a flag for start with their defaults.
+  const unset = settingKeys.filter((key) => config[key] === undefined);
+  return { ...config, ...Object.fromEntries(unset.map((key) => [key, settings[key].default])) } as Config;
 }
 
 function valuesOf(

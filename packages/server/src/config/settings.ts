@@ -36,16 +36,15 @@ export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /**
  * The validated settings. If QUORATE_LISTEN has port 0, `advertiseAddress` is '' because the port is not known yet.
- * parseConfig() fills in every default. A program that builds this object may leave out the optional fields, so a new
- * setting must be optional.
+ * parseConfig() fills in every default.
  */
 export interface Config
   extends AwsVariables,
     TlsConfig,
     AuthConfig,
-    Partial<BackupConfig>,
-    Partial<CheckConfig>,
-    Partial<HistoryConfig>,
+    BackupConfig,
+    CheckConfig,
+    HistoryConfig,
     UiConfig {
   /** The variables of the secrets that look like placeholders. @internal */
   readonly unexpanded?: readonly string[];
@@ -68,9 +67,9 @@ export interface Config
   readonly raftAdvertiseAddress: string | undefined;
   readonly raftJoinAddresses: readonly string[];
   /** Further addresses at which to look for a cluster. A bootstrap does not wait for them. */
-  readonly joinAlso?: readonly string[];
+  readonly joinAlso: readonly string[];
   /** Whether a port beyond loopback may serve callers that have no credentials. */
-  readonly trustedNetwork?: boolean;
+  readonly trustedNetwork: boolean;
   /**
    * Number of members that bootstrap the cluster together. If undefined, the member with `raftLeader` set creates the
    * cluster.
@@ -88,7 +87,7 @@ export interface Config
   readonly advertiseAddress: string;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
-  readonly electionPriority?: number;
+  readonly electionPriority: number;
   readonly snapshotLogBytesMin: number;
   readonly segmentBytes: number;
   readonly awaitDisk: 'brief' | 'never';
@@ -97,7 +96,7 @@ export interface Config
   /** Storage quota. The default depends on the available memory. */
   readonly quotaBytes: number | undefined;
   readonly userLeasesMax: number | undefined;
-  readonly txnOperationsMax?: number;
+  readonly txnOperationsMax: number;
   readonly bodyBytesMax: number;
   readonly requestsMax: number;
   readonly connectionsMax: number;
@@ -105,10 +104,10 @@ export interface Config
   /** Host names under which clients reach the server. For the default, see http/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
   /** Duration above which a request is logged as slow. 0 turns it off, as for `slowApplyMs`. */
-  readonly slowRequestMs?: number;
-  readonly slowApplyMs?: number;
-  readonly diskTimeoutMs?: number;
-  readonly settingsFile?: string | undefined;
+  readonly slowRequestMs: number;
+  readonly slowApplyMs: number;
+  readonly diskTimeoutMs: number;
+  readonly settingsFile: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
 }
@@ -410,19 +409,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
 
 export const settingKeys: readonly SettingKey[] = Object.keys(settings) as SettingKey[];
 
-/** Adds the default of each setting that `config` lacks. */
-export function withDefaults(config: Config): Required<Config> {
-  const missing = settingKeys.filter((key) => config[key] === undefined).map((key) => [key, settings[key].default]);
-  return { ...config, ...Object.fromEntries(missing) } as Required<Config>;
-}
-
 /** Whether the member has Raft and a data directory, but no peer port, like an embedded store. */
 export function runsAlone({ debug, raftAddress }: Config): boolean {
   return !debug && raftAddress === undefined;
 }
 
 /** Returns every address at which the member looks for its cluster. */
-export function lookupAddresses({ raftJoinAddresses, joinAlso = [] }: Config): readonly string[] {
+export function lookupAddresses({ raftJoinAddresses, joinAlso }: Config): readonly string[] {
   return [...raftJoinAddresses, ...joinAlso];
 }
 

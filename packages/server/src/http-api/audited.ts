@@ -44,7 +44,7 @@ export const KV_CHANGES: Descriptions<Kv> = {
   execute: ({ operation }) => operation,
 };
 
-export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
+export const CLUSTER_CHANGES: Descriptions<Cluster> = {
   status: undefined,
   members: undefined,
   join: (request) => request,

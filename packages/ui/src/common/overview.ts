@@ -76,8 +76,7 @@ function receive(message: StreamMessage): void {
 /** Keeps the stream open. Only the app shell (frame/app.tsx) calls this. */
 export function useOverviewStream(): void {
   const { page } = route.value;
-  // A member of an earlier release, which `quorate ui` may relay to, refuses a field that it does not know.
-  const wanted = { watchers: page === 'watchers', ...(page === 'slow-requests' && { slowRequests: true }) };
+  const wanted = { watchers: page === 'watchers', slowRequests: page === 'slow-requests' };
   const { error } = useStream('stream', wanted, receive);
   useEffect(() => {
     failure.value = error;

@@ -74,10 +74,10 @@ export class CheckedCluster implements Cluster {
     addCallerStacks(CheckedCluster.prototype);
   }
 
-  readonly #cluster: Required<Cluster>;
+  readonly #cluster: Cluster;
   #isLeaving = false;
 
-  constructor(cluster: Required<Cluster>) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 

@@ -24,7 +24,7 @@ export class ValidatingMember implements BareMember {
   /** `owner` is the door through which the member's own process calls, with every permission. */
   constructor(member: BareMember, owner: MemberDoor) {
     this.#member = member;
-    this.cluster = new CheckedCluster(member.cluster as Required<Cluster>);
+    this.cluster = new CheckedCluster(member.cluster);
     this.door = new CheckedDoor(owner, member.door);
     this.stopped = member.stopped;
   }
