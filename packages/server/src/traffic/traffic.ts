@@ -61,7 +61,7 @@ export class Traffic {
     this.configure(thresholds);
   }
 
-  configure({ slowRequestMs = 0, slowApplyMs = 0 }: Thresholds): void {
+  configure({ slowRequestMs, slowApplyMs }: Thresholds): void {
     this.#requestMs = slowRequestMs || Number.POSITIVE_INFINITY;
     this.#applyMs = slowApplyMs || Number.POSITIVE_INFINITY;
     this.#leastMs = Math.min(this.#requestMs, this.#applyMs);

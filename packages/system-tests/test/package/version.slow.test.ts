@@ -40,8 +40,7 @@ test('frozen programs do not pile up, while the data of every release stays', ()
   assert.deepEqual(surplusPrograms(frozenVersions('programs')), []);
 
   // The list starts with the first release that froze its data, and has no gap up to the previous release.
-  const minorOf = (release: string): string => release.replace(/\.\d+$/, '');
-  const minors = [...new Set(frozenVersions('data').map(minorOf))];
+  const minors = [...new Set(frozenVersions('data').map((release) => release.replace(/\.\d+$/, '')))];
   assert.equal(minors[0], '0.6');
   for (const [at, minor] of minors.slice(0, -1).entries()) {
     const [major = 0, second = 0] = minor.split('.').map(Number);

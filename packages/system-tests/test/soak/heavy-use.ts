@@ -1,6 +1,6 @@
 /**
- * Tries ordinary heavy use on a member with a heap of 256 MiB, in the previous release and in this checkout. Each use gets
- * a new member, and the client of the same release. Exits with 1 if this checkout fails a use.
+ * Tries ordinary heavy use on a member with a heap of 256 MiB, in the previous release and in this checkout. Each use
+ * gets a new member, and the client of the same release. Exits with 1 if this checkout fails a use.
  *
  *     node packages/system-tests/dist/test/soak/heavy-use.js [--releases present] [--only watches]
  */

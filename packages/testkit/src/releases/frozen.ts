@@ -20,6 +20,8 @@ const ENCODINGS: Readonly<Record<Part, BufferEncoding>> = {
   cluster: 'base64',
 };
 
+const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
+
 export function frozenFile(part: Part, version: ReleaseVersion): string {
   const files: Readonly<Record<Part, string>> = {
     programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
@@ -49,7 +51,6 @@ export function frozenVersions(part: Part): readonly ReleaseVersion[] {
  * whose number the packages still have. Once the present code has a number, it is the newest frozen release below it.
  */
 export function previousRelease(): ReleaseVersion {
-  const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
   const { version } = JSON.parse(read('package.json')) as { version: ReleaseVersion };
   if (/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1] === 'Unreleased') return version;
 
@@ -60,7 +61,7 @@ export function previousRelease(): ReleaseVersion {
 
 /** Returns a release's highest cluster version, from the table in the internals. */
 export function clusterVersionOf(release: ReleaseVersion): number {
-  const page = readFileSync(path.join(ROOT, 'docs', 'internals', 'cluster-versions.md'), 'utf8');
+  const page = read('docs/internals/cluster-versions.md');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   return Number(rows.findLast(([, , first = '']) => compareVersions(first, release) <= 0)?.[1]);
 }

@@ -146,6 +146,6 @@ function serverInfoOf(config: Config): Pick<HttpApiOptions, 'version' | 'runsAlo
 
 /** `fromFlags` are the settings of `quorate-etcd`, which keeps etcd's limits. */
 function etcdSettingsOf(config: Config, fromFlags: Partial<EtcdSettings> | undefined): EtcdSettings {
-  const { txnOperationsMax = ETCD_DEFAULTS.txnOperationsMax, electionTimeoutMs: electionMs } = config;
+  const { txnOperationsMax, electionTimeoutMs: electionMs } = config;
   return { ...ETCD_DEFAULTS, ...(fromFlags ?? { txnOperationsMax }), electionMs, runsAlone: runsAlone(config) };
 }
