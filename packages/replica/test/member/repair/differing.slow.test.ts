@@ -35,7 +35,8 @@ describe('[D6] an embedded member whose data has diverged', () => {
     const follow = async (startRevision: number): Promise<void> => {
       for await (const { keyValue } of store.watch({ prefix: 'w/', startRevision })) seen.push(String(keyValue.key));
     };
-    const following = follow((await store.kv.put('w/before', '')).revision);
+    const { revision } = await store.kv.put('w/before', '');
+    const following = assert.rejects(follow(revision), { code: 'stopped' });
     const held = await store.lock('held', { ttlMs: 600_000 });
     const wanted = await sound.lock('wanted', { ttlMs: 600_000 });
     const waiter = store.lock('wanted', { ttlMs: 600_000 });
