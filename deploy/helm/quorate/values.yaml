@@ -250,7 +250,7 @@ continuousBackup:
     addressing: ""
     # Your Secret with the key `ca.crt`, for an endpoint with a private CA.
     caSecret: ""
-    # Your Secret with the key `credentials`, in the format of ~/.aws/credentials. Members read it again when it changes.
+    # Your Secret with the key `credentials`, like ~/.aws/credentials with one profile. Members read it again when it changes.
     credentialsSecret: ""
   # Your ReadWriteMany claim for a url of file:///archive.
   existingClaim: ""

@@ -184,14 +184,3 @@ test('a server certificate from a private CA is trusted only if `caFile` contain
     message: /no PEM certificate found/,
   });
 });
-
-test('`caFile` also applies to requests for role credentials', async (t) => {
-  const ca = new TestCa(t);
-  const grant = reply(200, '<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>');
-  const { endpoint } = await scripted(t, [grant, reply(200)], { tls: ca.issue('s3', 'server') });
-  const env = { AWS_ENDPOINT_URL: endpoint, AWS_WEB_IDENTITY_TOKEN_FILE: ca.write('token', 'x'), AWS_ROLE_ARN: 'role' };
-  const put = async (caFile?: string) =>
-    (await openArchive({ ...TARGET, s3: { endpoint, caFile } }, { env })).bucket.put('a', Buffer.of(1));
-  await assert.rejects(put(), { message: /failed to get credentials from \S+: UNABLE_TO_VERIFY/ });
-  await put(ca.caFile);
-});

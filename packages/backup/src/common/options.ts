@@ -35,11 +35,11 @@ export interface BackupS3Options {
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
   readonly sessionToken?: string | undefined;
-  /** File with the credentials, which is read again when it changes. */
+  /** File with one access key, which is read again when it changes. */
   readonly credentialsFile?: string | undefined;
   /**
-   * True to get the credentials from the package `@aws-sdk/credential-provider-node`, which also finds the role of an
-   * EC2 instance.
+   * True to get the credentials from the package `@aws-sdk/credential-provider-node`, which finds profiles and
+   * roles.
    */
   readonly awsSdk?: boolean | undefined;
   /** Amazon's variables from a server's env file. @internal */

@@ -81,9 +81,7 @@ export async function withBucket<T>(
 
   try {
     const waiting = (problem: string): void => warn(io, [`waiting for the bucket: ${problem}`]);
-    return await work(
-      await openArchive(options, { mustExist: true, env: io.env, waiting, warn: (text) => warn(io, [text]) }),
-    );
+    return await work(await openArchive(options, { mustExist: true, env: io.env, waiting }));
   } catch (cause) {
     if (cause instanceof BucketError) {
       throw new CliFailure(cause.kind === 'unavailable' ? EXIT.unavailable : EXIT.failed, cause.message, { cause });

@@ -36,21 +36,14 @@ export async function prepareBackup(
     return location === undefined ? generation : Math.max(location.generation, generation ?? 0);
   };
 
-  // The member's trace does not exist yet when the credentials are first read.
-  const earlyWarnings: string[] = [];
-  let warn = (warning: string): void => void earlyWarnings.push(warning);
-  const archive = await openArchive(options, { lastGeneration, warn: (warning) => warn(warning) }).catch(
-    (error: unknown) => {
-      throw invalidArgument(`backup: ${messageOf(error)}`);
-    },
-  );
+  const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
+    throw invalidArgument(`backup: ${messageOf(error)}`);
+  });
 
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
   return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, io, driver) => {
     ({ replica } = driver);
     const trace = hasTrace ? io.trace : warningTrace(url);
-    warn = (warning) => trace.event('backup-warning', { warning });
-    for (const warning of earlyWarnings.splice(0)) warn(warning);
 
     return new ContinuousBackup(
       {
