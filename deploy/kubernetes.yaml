@@ -79,8 +79,8 @@ metadata:
     helm.sh/chart: quorate-0.15.0
 data:
   # The first pods bootstrap the cluster together, once every pod of the next list has responded as empty.
-  QUORATE_EXPECT: "3"
-  SERVICE_RAFT_JOIN_ADDR: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379
+  QUORATE_BOOTSTRAP_EXPECT: "3"
+  QUORATE_JOIN: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379
   # These need not respond: further pods that may have been members, and the Service, which leads only to ready pods.
   QUORATE_JOIN_ALSO: quorate-3.quorate-headless:2379,quorate-4.quorate-headless:2379,quorate:2379
 
@@ -336,7 +336,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "8dc8bce7eeac2fef9ffb6c546a692c8dfed65d5a0816527e57039fa895cc94d8"
+    quorate/pod-checksum: "9d8614da187a5dcf578855789e8c962c298754a8c92fa399ce88d7a9e4818f98"
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -416,17 +416,17 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            - name: SERVER_ADDRESS
+            - name: QUORATE_LISTEN
               value: ":2379"
-            - name: SERVICE_RAFT_ADDR
+            - name: QUORATE_PEER_LISTEN
               value: ":2380"
-            - name: SERVICE_RAFT_STORE_DIR
+            - name: QUORATE_DATA_DIR
               value: /data/member
-            - name: SERVICE_RAFT_NODE_ID
+            - name: QUORATE_NAME
               value: $(POD_NAME)
-            - name: QUORATE_ADVERTISE_ADDRESS
+            - name: QUORATE_ADVERTISE
               value: $(POD_NAME).quorate-headless.$(POD_NAMESPACE).svc:2379
-            - name: QUORATE_RAFT_ADVERTISE_ADDRESS
+            - name: QUORATE_PEER_ADVERTISE
               value: $(POD_NAME).quorate-headless.$(POD_NAMESPACE).svc:2380
             # A pod that was scaled away and comes back finds its old volume.
             - name: QUORATE_REJOIN

@@ -1,6 +1,6 @@
 /** Writes the manual's lists of settings, and the report of all environment variables. */
 import { etcdFlags } from '@quorate/cli/etcd-command/flags';
-import { flagName, type Setting, settings } from '@quorate/server/config';
+import { type Setting, settings } from '@quorate/server/config';
 import { read, sources } from '../files.js';
 import { code, paragraphs, prose, table } from './markdown.js';
 import { reportOf } from './report.js';
@@ -13,7 +13,7 @@ const SETTINGS = Object.values(settings) as readonly Setting<unknown>[];
  */
 const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Member and cluster', /^$/],
-  ['Storage', /STORE_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
+  ['Storage', /DATA_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
   ['Backup', /_BACKUP_|_RESTORE$/],
   ['HTTP', /_HTTP_|^ROUTER_|^SERVICE_(KEY|VAL|MAX)_/],
   ['Web page', /^QUORATE_UI/],
@@ -38,24 +38,22 @@ function sectionOf({ name }: Setting<unknown>): number {
 
 function namesWhere(holds: (setting: Setting<unknown>) => boolean): string {
   return SETTINGS.filter(holds)
-    .map(({ variable }) => code(variable))
+    .map(({ name }) => code(name))
     .join(', ');
 }
 
 export function settingBlocks(): ReadonlyMap<string, string> {
-  const live = SETTINGS.filter((setting) => setting.live).map(({ variable, doc }) => [code(variable), prose(doc)]);
+  const live = SETTINGS.filter((setting) => setting.live).map(({ name, doc }) => [code(name), prose(doc)]);
   const treatments = [
     ['reads', namesWhere(({ etcd }) => etcd === undefined)],
     ['reads only from `QUORATE_SETTINGS_FILE`', namesWhere((one) => one.etcd !== undefined && one.live === true)],
     ['refuses', namesWhere(({ etcd }) => etcd === 'refused')],
     ['ignores', namesWhere((one) => one.etcd === 'ignored' && one.live !== true)],
   ];
-  const older = SETTINGS.filter(({ name, variable }) => name !== variable).map(({ name, variable }) =>
-    [variable, name, `--${flagName(name)}`].map((one) => code(one)),
-  );
+  const second = SETTINGS.flatMap(({ name, secondName }) => (secondName ? [[code(name), code(secondName)]] : []));
 
   return new Map([
-    ['older-names', table(['variable', 'older variable', 'older flag'], older)],
+    ['second-names', table(['variable', 'second name'], second)],
     ['settings', settingsBlock()],
     ['live-settings', table(['setting', 'description'], live)],
     ['etcd-settings', table(['`quorate-etcd`', 'settings'], treatments)],
@@ -70,10 +68,10 @@ export function settingsOfFlag(flag: string): string {
 function settingsBlock(): string {
   const sections = SECTIONS.map(([title], at) => {
     const rows = SETTINGS.filter((setting) => sectionOf(setting) === at).map((setting) => {
-      const { variable, flag, doc, kind } = setting;
+      const { name, flag, doc, kind } = setting;
       const unset = isRequired(setting) ? 'required' : code(defaultOf(setting));
       const allowed = SPELLINGS.reduce((text, spelling) => text.replace(spelling, ''), kind.allowed);
-      return [`${code(`--${flag}`)} ${code(variable)}`, prose(doc), unset, prose(allowed)];
+      return [`${code(`--${flag}`)} ${code(name)}`, prose(doc), unset, prose(allowed)];
     });
     return paragraphs(`## ${title}`, table(['flag and variable', 'description', 'default', 'allowed values'], rows));
   });
@@ -107,7 +105,7 @@ export function variablesReport(): string {
       setting.name,
       `setting${isRequired(setting) ? ', required' : ''}${value === '' ? '' : `, default ${value}`}`,
     );
-    if (setting.variable !== setting.name) lines.set(setting.variable, `same as ${setting.name}`);
+    if (setting.secondName !== undefined) lines.set(setting.secondName, `same as ${setting.name}`);
     if (setting.secret) lines.set(`${setting.name}_FILE`, 'file with a secret');
   }
 

@@ -12,7 +12,7 @@ export const USUAL_SEED = '1000000';
  */
 export const SEED = process.env['TEST_SEED'] || (IS_NIGHTLY ? String(Date.now() % 1_000_000_000) : USUAL_SEED);
 /** The variables from which the worker, the simulator's tests and the fuzzers take their seeds. */
-const SEED_VARIABLES = ['TEST_SEED', 'QUORATE_FRESH_SEED', 'QUORATE_CALLS_SEED', 'FUZZ_SEED'];
+const SEED_VARIABLES = ['TEST_SEED', 'TEST_FRESH_SEED', 'TEST_CALLS_SEED', 'FUZZ_SEED'];
 /** The only programs besides Node.js that a quick test may start. Linux and macOS come with them. */
 const BASIC_PROGRAMS = ['sh', 'bash', 'cat', 'mkfifo'];
 

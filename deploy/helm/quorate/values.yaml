@@ -23,7 +23,7 @@ updateStrategy:
   type: RollingUpdate
 
 # Further settings of every member, such as QUORATE_QUOTA; see `quorate serve --help`.
-# To override an address that the chart sets, use extraArgs: the chart's older variables win over the newer ones.
+# To override an address that the chart sets, use extraArgs.
 extraEnvVars: []
 # - name: QUORATE_ELECTION_TIMEOUT
 #   value: 1s

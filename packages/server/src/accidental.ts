@@ -1,7 +1,6 @@
 /** Names that became public by accident. They keep working, but the API reference leaves them out. Add nothing here. */
 
 /** @internal */
-export { flagName } from './config/settings.js';
 /** @internal */
 export { HttpServer, type HttpServerOptions } from './http/server.js';
 /** @internal */

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { runWithUsers } from './runs/swarm/auth-run.js';
 
 const SEEDS = [2, 6, 7, 9, 10];
-const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
+const FRESH_SEED = Number(process.env['TEST_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
 
 function countsOf(seed: number) {
   const { failure, counts, reads } = runWithUsers(seed);

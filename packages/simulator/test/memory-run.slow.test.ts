@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from './runs/swarm/memory-run.js';
 
 const SEEDS = [1, 3, 5];
-const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
+const FRESH_SEED = Number(process.env['TEST_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
 
 function passed(seed: number, hasBursts = false): MemoryRunResult {
   const result = runWithQuota(seed, hasBursts);

@@ -1,5 +1,5 @@
 /**
- * Finds a second Node.js version, to test that a seed produces the same run on both. Uses `QUORATE_OTHER_NODE` if it is
+ * Finds a second Node.js version, to test that a seed produces the same run on both. Uses `TEST_OTHER_NODE` if it is
  * set. Otherwise installs this platform's Node.js package from npm, once, under node_modules/.cache.
  */
 import { execFile } from 'node:child_process';
@@ -23,9 +23,9 @@ const ARCHITECTURES = ['x64', 'arm64'];
 export type OtherNode = { readonly program: string } | { readonly missing: string };
 
 export async function otherNode(): Promise<OtherNode> {
-  const given = process.env['QUORATE_OTHER_NODE'];
+  const given = process.env['TEST_OTHER_NODE'];
   if (given !== undefined && given !== '') {
-    return existsSync(given) ? { program: given } : { missing: `QUORATE_OTHER_NODE is ${given}, which is not there` };
+    return existsSync(given) ? { program: given } : { missing: `TEST_OTHER_NODE is ${given}, which is not there` };
   }
   const platform = PLATFORMS[process.platform];
   if (platform === undefined || !ARCHITECTURES.includes(process.arch)) {

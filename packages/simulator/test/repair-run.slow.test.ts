@@ -1,12 +1,12 @@
 /**
  * Tests that an operator's work beside one damaged member never makes a repair replace a sound state.
- * QUORATE_REPAIR_SEEDS runs more seeds.
+ * TEST_REPAIR_SEEDS runs more seeds.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RepairRunResult, runRepairs } from './runs/swarm/repair-run.js';
 
-const SEEDS = Number(process.env['QUORATE_REPAIR_SEEDS'] ?? 20);
+const SEEDS = Number(process.env['TEST_REPAIR_SEEDS'] ?? 20);
 const TIMELINE_LINES = 200;
 
 test('[V5] repair never overwrites healthy data when a single member is corrupted', (t) => {

@@ -33,7 +33,7 @@ Refuses upgrades that Kubernetes cannot carry out safely. These guards take:
 {{- define "quorate.guardFirstToken" -}}
 {{- $before := .installed.spec.template.spec.containers | toJson | upper | replace "-" "_" | replace `"__` `"QUORATE_` -}}
 {{- $wasOpen := not (regexMatch `QUORATE_(JOIN_TOKEN(_FILE)?|PEER_TLS_CA_FILE)["=]` $before) -}}
-{{- $isStaged := regexMatch `QUORATE_(QUORATE_)?JOIN_TOKEN_PROOF` (include "quorate.extraSettings" .root) -}}
+{{- $isStaged := regexMatch `QUORATE_JOIN_TOKEN_PROOF` (include "quorate.extraSettings" .root) -}}
 {{- $isServing := gt (int (.installed.status).readyReplicas) 1 -}}
 {{- if and .rolls $isServing $wasOpen (include "quorate.hasJoinToken" .root) (not $isStaged) -}}
 {{- fail "The running pods have no join token, so a restarted pod with one could not reach them. Add QUORATE_JOIN_TOKEN_PROOF=optional to extraEnvVars for one upgrade. See \"Add users\" in the chart's README.md" -}}

@@ -78,7 +78,7 @@ the chart, because the limit could be below that release's request or data.
 {{- define "quorate.resources" -}}
 {{- $resources := deepCopy (.Values.resources | default dict) -}}
 {{- $hasDefaultRequest := eq (toString ($resources.requests).memory) "256Mi" -}}
-{{- if and $hasDefaultRequest (not (regexMatch `QUORATE_(QUOTA|QUOTA_BYTES)["=]` (include "quorate.extraSettings" .))) -}}
+{{- if and $hasDefaultRequest (not (regexMatch `QUORATE_QUOTA["=]` (include "quorate.extraSettings" .))) -}}
 {{- $resources = merge $resources (dict "limits" (dict "memory" "4352Mi")) -}}
 {{- end -}}
 {{- toYaml $resources -}}

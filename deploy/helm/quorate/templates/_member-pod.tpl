@@ -62,17 +62,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        - name: SERVER_ADDRESS
+        - name: QUORATE_LISTEN
           value: ":2379"
-        - name: SERVICE_RAFT_ADDR
+        - name: QUORATE_PEER_LISTEN
           value: ":2380"
-        - name: SERVICE_RAFT_STORE_DIR
+        - name: QUORATE_DATA_DIR
           value: /data/member
-        - name: SERVICE_RAFT_NODE_ID
+        - name: QUORATE_NAME
           value: $(POD_NAME)
-        - name: QUORATE_ADVERTISE_ADDRESS
+        - name: QUORATE_ADVERTISE
           value: $(POD_NAME).{{ $name }}-headless.$(POD_NAMESPACE).svc:2379
-        - name: QUORATE_RAFT_ADVERTISE_ADDRESS
+        - name: QUORATE_PEER_ADVERTISE
           value: $(POD_NAME).{{ $name }}-headless.$(POD_NAMESPACE).svc:2380
         # A pod that was scaled away and comes back finds its old volume.
         - name: QUORATE_REJOIN

@@ -14,7 +14,7 @@ metadata:
   labels: {{- include "quorate.labels" . | nindent 4 }}
 data:
   # The first pods bootstrap the cluster together, once every pod of the next list has responded as empty.
-  QUORATE_EXPECT: {{ min 3 $size | quote }}
-  SERVICE_RAFT_JOIN_ADDR: {{ include "quorate.podAddresses" (dict "root" . "from" 0 "to" $size) }}
+  QUORATE_BOOTSTRAP_EXPECT: {{ min 3 $size | quote }}
+  QUORATE_JOIN: {{ include "quorate.podAddresses" (dict "root" . "from" 0 "to" $size) }}
   # These need not respond: further pods that may have been members, and the Service, which leads only to ready pods.
   QUORATE_JOIN_ALSO: {{ list $spares (printf "%s:%d" $name (int .Values.service.port)) | compact | join "," }}

@@ -1,7 +1,7 @@
 /** Reads the small files that settings name: keys, credentials and certificate authorities. */
 
 import { createReadStream } from 'node:fs';
-import { decodeTextFile, unreadableFileError } from '@quorate/api/common';
+import { decodeTextFile, messageOf, unreadableFileError } from '@quorate/api/common';
 import { invalidSetting } from './target.js';
 
 const BYTES_MAX = 1024 * 1024;
@@ -16,5 +16,9 @@ export async function readSettingFile(what: string, path: string): Promise<strin
   }
   const bytes = Buffer.concat(pieces);
   if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} is larger than ${BYTES_MAX} bytes`);
-  return decodeTextFile(bytes);
+  try {
+    return decodeTextFile(bytes);
+  } catch (error) {
+    throw invalidSetting(`the ${what} ${path} cannot be read: ${messageOf(error)}`);
+  }
 }

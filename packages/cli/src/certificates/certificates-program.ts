@@ -1,7 +1,6 @@
 /** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 
 import { existsSync, realpathSync } from 'node:fs';
-import { stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 
@@ -66,7 +65,7 @@ export function addCertificates(program: Command, io: CliIo): void {
 
 async function issueOrRevoke(io: CliIo, members: readonly string[], flags: Flags): Promise<void> {
   const json = flags.json === true;
-  const dirInUse = stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR;
+  const dirInUse = io.env['QUORATE_TLS_DIR'] || DEFAULT_DIR;
 
   if (flags.revoke !== undefined) {
     if (members.length > 0) {

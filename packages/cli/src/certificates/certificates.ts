@@ -9,7 +9,7 @@ import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/io/tls';
-import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
+import { TLS_DIR_FILES } from '@quorate/server/config';
 import { asciiHost } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type AuthorityFiles, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT_USER, readCa, replaceFile } from './folder.js';
@@ -88,9 +88,7 @@ function summaryOf(written: readonly WrittenCertificate[], given: readonly strin
 
 /** Returns the revocation lists that the environment names for members. */
 function crlFilesFromEnv({ env }: CliIo): readonly string[] {
-  const files = ['QUORATE_TLS_CRL_FILE', 'QUORATE_PEER_TLS_CRL_FILE'].map((name) =>
-    stripQuotesAndComment(env[name] ?? ''),
-  );
+  const files = ['QUORATE_TLS_CRL_FILE', 'QUORATE_PEER_TLS_CRL_FILE'].map((name) => env[name] ?? '');
   return files.flatMap((file) => (file ? path.resolve(file) : []));
 }
 

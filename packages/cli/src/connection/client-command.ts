@@ -1,7 +1,7 @@
 /** Options shared by all commands that connect to a cluster. */
 
 import type { Credentials } from '@quorate/client';
-import { parseDurationMs, stripQuotesAndComment } from '@quorate/server/config';
+import { parseDurationMs } from '@quorate/server/config';
 import type { PageCopy } from '@quorate/ui/protocol/session';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -78,8 +78,7 @@ export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   const rest = { io, json: options.json === true, timeoutMs: options.timeout };
 
   const shared =
-    options.copy?.endpoint ??
-    sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [stripQuotesAndComment(variable ?? '')]);
+    options.copy?.endpoint ?? sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [variable ?? '']);
   if (shared !== undefined) {
     if (options.user !== undefined) throw new CliFailure(EXIT.usage, USER_NOT_ALLOWED);
     // The certificates and the password in the environment are meant for a server.

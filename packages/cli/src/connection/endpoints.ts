@@ -1,5 +1,5 @@
 /** Determines the endpoints that a command connects to. */
-import { addressList, parseAddress, stripQuotesAndComment } from '@quorate/server/config';
+import { addressList, parseAddress } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 
 export const DEFAULT_ENDPOINT = 'localhost:8888';
@@ -12,8 +12,7 @@ const LOCAL_CLUSTER_ENDPOINTS: readonly string[] = ['localhost:8889', 'localhost
  * join addresses, followed by the addresses of the members that `make cluster` starts.
  */
 export function fallbackEndpoints(env: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const joined =
-    addressList.parse(stripQuotesAndComment(env['SERVICE_RAFT_JOIN_ADDR'] ?? env['QUORATE_JOIN'] ?? '')) ?? [];
+  const joined = addressList.parse(env['QUORATE_JOIN'] || env['SERVICE_RAFT_JOIN_ADDR'] || '') ?? [];
   return [...new Set([...joined, ...LOCAL_CLUSTER_ENDPOINTS])];
 }
 
@@ -24,7 +23,7 @@ export function fallbackEndpoints(env: Readonly<Record<string, string | undefine
  * decides whether to use TLS.
  */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
-  const texts = flags.length > 0 ? flags : [stripQuotesAndComment(variable ?? '')];
+  const texts = flags.length > 0 ? flags : [variable ?? ''];
   const endpoints = texts
     .flatMap((text) => text.split(','))
     .map((text) =>

@@ -10,7 +10,7 @@ import { unreadableFileError } from '@quorate/api/common';
 import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/io/revocations';
-import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
+import { TLS_DIR_FILES } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -43,7 +43,7 @@ export function addTlsOptions(command: Command): Command {
  * certificate files are configured, endpoints without a scheme also use TLS.
  */
 export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
-  const variable = (name: string): string | undefined => stripQuotesAndComment(io.env[name] ?? '') || undefined;
+  const variable = (name: string): string | undefined => io.env[name] || undefined;
   const dir = flags.tlsDir ?? variable('QUORATE_TLS_DIR');
   const inFolder = (file: string): string | undefined => {
     const full = dir === undefined ? undefined : path.join(dir, file);

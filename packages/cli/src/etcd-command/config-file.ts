@@ -7,7 +7,6 @@
  */
 import { nearest } from '@quorate/api/common';
 import { printable } from '@quorate/server/common';
-import { isDecoded } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import { ALLOWED_VALUES, type Arguments, type FlagValues, validateFlagValue } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';
@@ -209,7 +208,6 @@ function whyUnknown(key: string): string {
 /** Converts a YAML value to the flag's command-line text. */
 function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
   if (items === undefined) return { problem: 'has an invalid value; allowed: a scalar or a list of scalars' };
-  if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;
   if (kind === 'text' || kind === 'urls') {
     // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of

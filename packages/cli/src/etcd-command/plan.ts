@@ -21,7 +21,6 @@ import {
   parseInitialCluster,
   type Setting,
   settings,
-  stripQuotesAndComment,
   TXN_OPERATIONS_CEILING,
   type Url,
   VALUE_BYTES_CEILING,
@@ -476,4 +475,11 @@ function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
     isStrict: reader.boolean('strict-reconfig-check'),
     progressIntervalMs: progressIntervalMs > 0 ? progressIntervalMs : ETCD_DEFAULTS.progressIntervalMs,
   };
+}
+
+/** Strips the quotes, the comment and the spaces that `docker run --env-file` and Kubernetes leave around a value. */
+function stripQuotesAndComment(text: string): string {
+  const trimmed = text.trim();
+  const quoted = /^(["'`])((?:(?!\1)[^])*)\1\s*(?:#.*)?$/.exec(trimmed)?.[2];
+  return quoted ?? trimmed.replace(/(?:^|\s)#.*$/, '').trim();
 }

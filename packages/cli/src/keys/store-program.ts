@@ -80,7 +80,7 @@ function addListing(program: Command, io: CliIo): void {
   );
   imported.addHelpText(
     'after',
-    '\nThe input must be JSON in UTF-8 or UTF-16. Keys attached to etcd leases or Consul sessions are skipped.',
+    '\nThe input must be JSON in UTF-8. Keys attached to etcd leases or Consul sessions are skipped.',
   );
 }
 

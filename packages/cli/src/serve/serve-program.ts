@@ -1,5 +1,5 @@
 /** Defines `quorate serve`, which has a flag for each setting. */
-import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
+import { type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
 import type { ServeModules } from '@quorate/server/running';
 import { type Command, Option } from 'commander';
 import { envFileOption, refuseRepeated } from '../common/env-file-option.js';
@@ -57,7 +57,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     'after',
     '\nThe first example runs a single-member cluster. The second runs one member of a three-member cluster.' +
       '\nPrecedence, from highest to lowest: flags, QUORATE_SETTINGS_FILE, the environment, the env file, defaults.' +
-      '\nFlags that accept a list may be repeated. Older names, such as SERVER_ADDRESS and --server-address, still work.',
+      '\nFlags that accept a list may be repeated.',
   );
 
   command.action(async (given: Readonly<Record<string, unknown>>) => {
@@ -86,15 +86,11 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
 /** Builds the option for a setting, with its default in the help text. A boolean flag without a value means true. */
 function settingOption(key: SettingKey): Option {
   const setting: Setting<unknown> = settings[key];
-  const { name, variable, flag, kind, doc } = setting;
+  const { name, flag, kind, doc } = setting;
   const value = COMMON_SETTINGS.get(key) ?? (kind.parse('true') === true ? '[boolean]' : '<value>');
   const unset = setting.default === undefined ? '' : kind.format(setting.default);
   const remark = unset === '' ? '' : ` (default: ${unset})`;
-  const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${variable}]`);
-
-  // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`. That is
-  // undocumented, so package.json pins commander: the documented second flag would clutter the help and the errors.
-  if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
+  const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${name}]`);
   if (key === 'settingsFile') return refuseRepeated(option);
 
   // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last

@@ -1,7 +1,6 @@
 /** `quorate auth`, `user` and `role`. */
 import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
 import { printable } from '@quorate/server/common';
-import { stripBomAndLineEnd } from '@quorate/server/config';
 import {
   CLUSTER_PERMISSIONS,
   type ClusterPermission,
@@ -12,7 +11,7 @@ import { readSecretFromStdin } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
-import { splitUser } from '../connection/credentials.js';
+import { hasRemainsOfFile, splitUser } from '../connection/credentials.js';
 
 export interface KeyFlags {
   readonly prefix?: boolean;
@@ -84,9 +83,11 @@ export async function changePassword(io: CliIo, given: string, options: ClientFl
 async function passwordOf(io: CliIo, given: string): Promise<string> {
   const { password } = splitUser(given);
   if (password !== undefined) {
-    const line = stripBomAndLineEnd(password);
-    if (line !== password) io.err('quorate: the trailing newline or byte order mark was removed from the password\n');
-    return line;
+    if (!hasRemainsOfFile(password)) return password;
+    throw new CliFailure(
+      EXIT.usage,
+      'the password has a line end or a byte order mark, which nobody could type: remove it',
+    );
   }
   const input = io.input?.();
   if (input === undefined) {

@@ -34,12 +34,9 @@ async function importer(t: TestContext, { quorate, runEtcd }: Mode): Promise<Imp
 const ENCODERS: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(text),
   (text) => Buffer.from(`\ufeff${text}`),
-  (text) => Buffer.from(text, 'utf16le'),
-  (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
-  (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
 ];
 
-test('input lines decode identically regardless of encoding and chunk boundaries', async () => {
+test('input lines decode identically regardless of a byte order mark and chunk boundaries', async () => {
   const line = fc
     .string({ unit: fc.constantFrom('a', 'ü', '😀', '\u2028', '\ufffd', '\u0a0a') })
     .map((text) => `{${text}`);
@@ -113,8 +110,8 @@ testModes('import rejects invalid input with a specific error', async (t, mode) 
   const line = '{"key":"city","value":"Zürich"}\n';
   const keyOnly = '{"key":"YQ==","create_revision":2,"mod_revision":2}';
   for (const [input, cause] of [
-    [Buffer.from(`\n${line}`, 'latin1'), /standard input contains invalid UTF-8 on line 2: save the file as UTF-8/],
-    [Buffer.from(line, 'utf16le').subarray(0, 9), /begins as UTF-16, but is truncated/],
+    [Buffer.from(`\n${line}`, 'latin1'), /standard input is not UTF-8 text: save it as UTF-8/],
+    [Buffer.from(line, 'utf16le').subarray(0, 9), /is not UTF-8 text/],
     [gzipSync(line), /is compressed with gzip/],
     ['city\nZürich\n', /line 1 is not in a supported format \(\{"key"/],
     [line.slice(0, -2), /line 1 is incomplete/],

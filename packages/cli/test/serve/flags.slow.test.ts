@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { flagName, settingKeys, settings } from '@quorate/server/config';
+import { settingKeys, settings } from '@quorate/server/config';
 import { freePorts, waitUntil } from '@quorate/testkit';
 
 const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs/', import.meta.url));
@@ -77,23 +77,19 @@ test('every setting can also be passed as a flag named after its environment var
   const plain = errorsWith((key) => settings[key].flag);
   assert.match(plain, /QUORATE_LISTEN \(flag --listen\): invalid value/);
   assert.match(plain, /QUORATE_LOG_LEVEL \(flag --log-level\): invalid value/);
-  assert.equal(
-    errorsWith((key) => flagName(settings[key].name)),
-    plain,
-  );
 });
 
 test('a repeated flag collects all values for a list setting, and otherwise uses the last value', (t) => {
   const lists =
-    '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
+    '--join a:1,b:1 --join b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(
     `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 --trusted-network ${lists} --print-config`,
   );
-  assert.match(stdout, /^SERVICE_RAFT_JOIN_ADDR +a:1,b:1,c:1 /m);
+  assert.match(stdout, /^QUORATE_JOIN +a:1,b:1,c:1 /m);
   assert.match(stdout, /^QUORATE_HTTP_HOSTS +a,b /m);
   assert.match(stdout, /^QUORATE_HTTP_ORIGINS +http:..a,http:..b /m);
-  assert.match(stdout, /^SERVICE_RAFT_NODE_ID +a /m);
-  assert.match(stdout, /^QUORATE_ADVERTISE_ADDRESS +a:1 +from SERVER_ADDRESS$/m);
+  assert.match(stdout, /^QUORATE_NAME +a /m);
+  assert.match(stdout, /^QUORATE_ADVERTISE +a:1 +from QUORATE_LISTEN$/m);
 });
 
 test('serve --help lists the most common flags first', (t) => {
@@ -109,10 +105,12 @@ test('configuration warnings are written to the JSON log regardless of the log l
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const urls = `--listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer}`;
   const etcd = start(`${urls} --enable-pprof`, path.join(PROGRAMS, 'quorate-etcd.js'));
-  const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, { QUORATE_QUOTE: '1' });
+  const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, {
+    SERVICE_RAFT_TIMOUT: '1',
+  });
   for (const [member, text] of [
     [etcd, '--enable-pprof'],
-    [own, 'QUORATE_QUOTE is not a setting'],
+    [own, 'SERVICE_RAFT_TIMOUT is not a setting'],
   ] as const) {
     await member.logged(text);
     await member.stop();

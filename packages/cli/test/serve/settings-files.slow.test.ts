@@ -3,8 +3,8 @@
  * show no secret.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -92,7 +92,6 @@ function rewritten(blocks: readonly string[], sign: string, joints: readonly str
 }
 
 type Way = 'file' | 'pipe' | 'drained pipe';
-const ways = rarely<Way>('file', 'pipe', 'pipe', 'drained pipe');
 
 /** Calls `read` with a path that delivers the bytes. */
 function delivered<T>(bytes: Buffer, way: Way, read: (file: string) => T): T {
@@ -100,13 +99,12 @@ function delivered<T>(bytes: Buffer, way: Way, read: (file: string) => T): T {
     writeFileSync(path.join(folder, 'file'), bytes);
     return read(path.join(folder, 'file'));
   }
-  const descriptor = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
+  writeFileSync(path.join(folder, 'file'), way === 'pipe' ? bytes : '');
+  const writer = spawn('sh', ['-c', 'exec cat file > fifo'], { cwd: folder, stdio: 'ignore' });
   try {
-    writeFileSync(fifo, bytes);
-    if (way === 'drained pipe') readFileSync(descriptor);
-    return read(`/dev/fd/${descriptor}`);
+    return read(fifo);
   } finally {
-    closeSync(descriptor);
+    writer.kill('SIGKILL');
   }
 }
 
@@ -117,7 +115,7 @@ interface Outcome {
 }
 
 function ofEnvFile(envFile: string): Outcome {
-  const result = parseConfig({ flags: {}, env: {}, envFile, readFile: new SettingsFiles(envFile).read });
+  const result = parseConfig({ flags: {}, env: {}, envFile, readFile: new SettingsFiles().read });
   const said = result.ok ? [configTable(result.entries.filter(({ origin }) => origin !== 'default'))] : result.errors;
   return { settings: result.ok ? result.config : undefined, output: [...result.warnings, ...said].join('\n') };
 }
@@ -139,8 +137,8 @@ for (const [name, read, blocks, sign, joints] of [
     const { settings: wanted } = delivered(original, 'file', read);
     assert.notEqual(wanted, undefined);
     assert.deepEqual(delivered(original, 'pipe', read).settings, wanted);
-    const property = fc.property(rewritten(blocks, sign, joints), ways, (bytes, way) => {
-      const { settings, output } = delivered(bytes, way, read);
+    const property = fc.property(rewritten(blocks, sign, joints), (bytes) => {
+      const { settings, output } = delivered(bytes, 'file', read);
       const shown = `${JSON.stringify(bytes.toString().replaceAll('\0', ''))}\n${output}`;
       assert.doesNotMatch(output, /hush/i, shown);
       if (settings !== undefined) assert.deepEqual(settings, wanted, shown);
@@ -155,18 +153,13 @@ test('a warning is shown when a missing newline makes a security setting part of
   assert.match(output, /^\S+ line 7: QUORATE_ROOT_PASSWORD= is part of a comment/);
 });
 
-test("a warning is shown when a variable's value contains another NAME=value assignment", () => {
-  const { output } = delivered(Buffer.from(ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')), 'file', ofEnvFile);
-  assert.match(output, /^\S+ line 6: the value of QUORATE_TLS_DIR seems to include another variable/);
-});
-
-test('a settings file is rejected if it is an empty pipe, a broken symlink or too large', () => {
+test('a settings file is rejected if it is an empty pipe, a pipe in --env-file or a broken symlink', () => {
   const { output } = delivered(Buffer.from('A=1'), 'drained pipe', ofEnvFile);
-  assert.match(output, /the pipe is empty.* QUORATE_SETTINGS_FILE/);
+  assert.match(output, /the pipe is empty/);
+  assert.throws(() => new SettingsFiles(fifo).read(fifo), /it is a pipe.* QUORATE_SETTINGS_FILE/);
   symlinkSync('missing', path.join(folder, 'link'));
   const files = new SettingsFiles();
   assert.throws(() => files.read(path.join(folder, 'link')), /broken symbolic link/);
-  assert.throws(() => files.read('/dev/zero'), /exceeds 16777216 bytes/);
   assert.deepEqual([files.read('/dev/null'), [...files.paths]], ['', ['/dev/null']]);
 });
 

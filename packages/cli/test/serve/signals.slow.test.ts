@@ -80,7 +80,7 @@ test('a server without a terminal keeps running after SIGHUP', { skip: POSIX }, 
 });
 
 test('reloading on SIGHUP keeps settings that were read from a pipe', { skip: POSIX }, async (t) => {
-  const script = 'exec "$0" "$1" serve --env-file /dev/null --quorate-settings-file <(echo QUORATE_AUDIT_LOG=stderr)';
+  const script = 'exec "$0" "$1" serve --env-file /dev/null --settings-file <(echo QUORATE_AUDIT_LOG=stderr)';
   const env = { ...process.env, SERVER_ADDRESS: 'localhost:0', SERVICE_DEBUG: 'true' };
   const child = spawn('bash', ['-c', script, process.execPath, BIN], { stdio: ['ignore', 'pipe', 'pipe'], env });
   t.after(() => child.kill('SIGKILL'));

@@ -4,7 +4,6 @@ import { readFile } from 'node:fs/promises';
 import { messageOf } from '@quorate/api/common';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { parseDurationMs } from '../config/duration.js';
-import { decodeTextFile } from '../config/text-file.js';
 import type { CallerOptions } from './callers.js';
 import { Jwt, type JwtOptions } from './jwt.js';
 
@@ -62,8 +61,8 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
 }
 
 function pemOf(bytes: Buffer, file: string): Buffer {
-  const text = decodeTextFile(bytes);
-  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: no -----BEGIN line found`);
+  const text = new TextDecoder().decode(bytes);
+  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: no -----BEGIN line found in UTF-8`);
   if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text)) {
     throw new Error(`${file} is encrypted with a passphrase: decrypt it with \`openssl pkey\``);
   }

@@ -6,10 +6,12 @@
 import { isLoopback } from '@quorate/common/loopback';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
-import { isUnexpanded, reportMistypedSecuritySettings, reportUnknown } from './diagnostics.js';
+import { withoutInjected } from './injected-variables.js';
+import { isUnexpanded } from './placeholders.js';
 import { type Problems, type RawValue, valueOf } from './raw-value.js';
 import { checkRelations } from './relations.js';
 import { checkIgnoredMemberLists, missingSettings } from './required.js';
+import { secondNameErrors } from './second-names.js';
 import { type Config, runsAlone, type Setting, type SettingKey, settingKeys, settings } from './settings.js';
 import {
   awsVariablesIn,
@@ -22,15 +24,14 @@ import {
   readFiles,
   withoutUnusedPeerDefault,
 } from './sources.js';
-import { isStrayBootstrap, strayDirectoryErrors } from './stray-variables.js';
+import { strayBootstrapErrors, strayDirectoryErrors } from './stray-variables.js';
+import { reportUnknown } from './unknown-variables.js';
 import { variablesOf } from './variables.js';
 
 /** One line of --print-config. */
 export interface ConfigEntry {
   readonly key: SettingKey;
   readonly name: string;
-  /** The variable as the user spelt it, or else `name`. @internal */
-  readonly variable?: string;
   /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
   /**
@@ -50,7 +51,8 @@ export type ConfigResult =
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
 
-export function parseConfig(sources: ConfigSources): ConfigResult {
+export function parseConfig(all: ConfigSources): ConfigResult {
+  const sources = { ...all, env: withoutInjected(all.env) };
   const errors: string[] = [];
   const warnings: string[] = [];
   const file = readFiles(sources, { errors, warnings });
@@ -59,30 +61,27 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const isFileWhole = errors.length === 0;
 
   reportUnknown(sources.env, { errors, warnings });
-  reportMistypedSecuritySettings(sources, file, { errors, warnings });
+  errors.push(...secondNameErrors(sources, file));
 
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
   const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const raw = findValue(key, setting, applied, file, { errors, warnings });
-    const found = isStrayBootstrap(raw, given, warnings) ? undefined : raw;
+    const found = findValue(key, setting, applied, file, { errors, warnings });
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings })) {
       unexpanded.push(setting.name);
     }
 
-    const used = found && interpretationMatchingDisk(key, found, values, sources);
     const isTerminalLog = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isTerminalLog ? 'text' : setting.default;
-    const value = found === undefined ? unset : (used ?? valueOf(setting, found, errors, warnings));
+    const value = found === undefined ? unset : valueOf(setting, found, errors);
     if (found !== undefined && value === undefined) continue;
 
     values[key] = value;
     entries.push({
       key,
       name: setting.name,
-      variable: found?.variable ?? setting.name,
       value: value === undefined ? undefined : setting.kind.format(value),
       origin: found?.origin ?? (isTerminalLog ? 'default in a terminal' : 'default'),
       secret: setting.secret,
@@ -94,9 +93,12 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   if (isFileWhole) errors.push(...missingSettings(values));
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
-  errors.push(...strayDirectoryErrors(derived, sources.env, given, sources.memberIn));
+  errors.push(
+    ...strayBootstrapErrors(derived, given),
+    ...strayDirectoryErrors(derived, sources.env, given, sources.memberIn),
+  );
   if (runsAlone(derived as Config) && sources.memberIn?.(derived.raftStoreDir ?? '') === undefined) {
-    const written = [...file.values].map(([name, { readings }]) => [name, readings.at(-1)] as const);
+    const written = [...file.values].map(([name, { text }]) => [name, text] as const);
     checkIgnoredMemberLists([...Object.entries(sources.env), ...written], derived, errors, warnings);
   }
 
@@ -119,6 +121,7 @@ export function parseSettings(
 ): Problems & { readonly config: Partial<Config> } {
   const problems: Problems = { errors: [], warnings: [] };
   const file = readFiles(sources, problems);
+  problems.errors.push(...secondNameErrors(sources, file, keys));
   // Always validate `settingsFile`, so that an invalid path is an error instead of being ignored.
   const config = valuesOf([...new Set(['settingsFile', ...keys] as const)], sources, file, problems);
   return { ...problems, config: { ...config, ...awsVariablesIn(file) } };
@@ -132,7 +135,7 @@ export function parseEtcdSettings(
   { env, readFile }: Pick<ConfigSources, 'env' | 'readFile'>,
   problems: Problems,
 ): Config {
-  const given = Object.entries(env).flatMap(([name, text]) => (text ? [[name, { readings: [text] }] as const] : []));
+  const given = Object.entries(env).flatMap(([name, text]) => (text ? [[name, { text }] as const] : []));
   const keys = settingKeys.filter((key) => settings[key].etcd === undefined);
   const variables = { path: 'environment', values: new Map(given) };
   const config = valuesOf(keys, { flags: {}, env: {}, readFile }, variables, problems);
@@ -152,7 +155,7 @@ function valuesOf(
   const values = keys.map((key) => {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, problems);
-    return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors, problems.warnings)];
+    return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors)];
   });
   return Object.fromEntries(values) as Partial<Config>;
 }
@@ -177,30 +180,13 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
     for (const name of variablesOf(setting)) {
       const found = findIn(file, name);
       if (found === undefined) continue;
-      if (setting.live) values[key] = valueOf(setting, found, errors, warnings);
+      if (setting.live) values[key] = valueOf(setting, found, errors);
       else warnings.push(`${file.path}: ${found.variable} is ignored: it needs \`quorate serve\``);
     }
   }
 
   if (errors.length > 0) return { ok: false, errors, warnings };
   return { ok: true, config: { ...config, ...values } as Config, entries: [], warnings };
-}
-
-/**
- * Resolves an ambiguous value for the data directory or the member name (see readings.ts). Picks the interpretation
- * that matches the data on disk, because a wrong guess would start a new, empty member. Returns undefined for all other
- * settings.
- */
-function interpretationMatchingDisk(
-  key: SettingKey,
-  { readings }: RawValue,
-  { raftStoreDir: dir }: Partial<Record<SettingKey, unknown>>,
-  { memberIn = () => undefined }: ConfigSources,
-): string | undefined {
-  if (key === 'raftStoreDir') return readings.find((reading) => memberIn(reading) !== undefined);
-  if (key !== 'raftNodeId' || typeof dir !== 'string') return undefined;
-  const name = memberIn(dir);
-  return readings.find((reading) => reading === name);
 }
 
 /** Derives the settings that follow from others, such as the advertised addresses from the listen addresses. */

@@ -1,6 +1,6 @@
 /** Output of `--print-config`: each value and where it comes from. */
 import type { ConfigEntry } from './parse.js';
-import { flagName } from './settings.js';
+import { settings } from './settings.js';
 
 const MASK = '(secret)';
 
@@ -9,19 +9,11 @@ function displayValue(entry: ConfigEntry): string {
   return entry.secret ? MASK : entry.value;
 }
 
-const nameOf = (entry: ConfigEntry): string => entry.variable ?? entry.name;
-
 export function configTable(entries: readonly ConfigEntry[]): string {
-  const originOf = ({ origin }: ConfigEntry): string => {
-    const source = entries.find(({ name }) => origin === `from ${name}`);
-    return source === undefined ? origin : `from ${nameOf(source)}`;
-  };
-  const nameWidth = Math.max(...entries.map((entry) => nameOf(entry).length), 0);
+  const nameWidth = Math.max(...entries.map((entry) => entry.name.length), 0);
   const valueWidth = Math.max(...entries.map((entry) => displayValue(entry).length), 0);
   return entries
-    .map(
-      (entry) => `${nameOf(entry).padEnd(nameWidth)}  ${displayValue(entry).padEnd(valueWidth)}  ${originOf(entry)}\n`,
-    )
+    .map((entry) => `${entry.name.padEnd(nameWidth)}  ${displayValue(entry).padEnd(valueWidth)}  ${entry.origin}\n`)
     .join('');
 }
 
@@ -33,7 +25,7 @@ export function configJson(entries: readonly ConfigEntry[]): string {
       {
         value: entry.value === undefined ? null : displayValue(entry),
         origin: entry.origin,
-        flag: `--${flagName(entry.name)}`,
+        flag: `--${settings[entry.key].flag}`,
       },
     ]),
   );

@@ -4,7 +4,6 @@
  */
 import { isUnspecified, parseAddress } from './address.js';
 import { type Config, type SettingKey, settingKeys, settings } from './settings.js';
-import { VARIABLES } from './variables.js';
 
 /**
  * The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or
@@ -26,20 +25,20 @@ export function missingSettings(values: Values): readonly string[] {
     lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses') && lacks('joinAlso');
   const isAlone = lacksBootstrapOrJoin && lacks('raftAddress') && lacks('raftAdvertiseAddress');
   return settingKeys.filter(lacks).flatMap((key) => {
-    const { variable, flag, required, kind } = settings[key];
+    const { name, flag, required, kind } = settings[key];
     if (required === 'no' || (required !== 'always' && values.debug === true)) return [];
     if (key === 'raftLeader') return lacksBootstrapOrJoin && !isAlone ? NO_BOOTSTRAP_OR_JOIN : [];
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
-    return `${variable} is required: set it, or pass --${flag}; allowed: ${kind.allowed}`;
+    return `${name} is required: set it, or pass --${flag}; allowed: ${kind.allowed}`;
   });
 }
 
-/** Names that people guess for --join, and etcd's name for it. */
-const MEMBER_LIST = /^(?:QUORATE|SERVICE_RAFT|ETCD)_(?:\w+_)?(?:(?:JOIN|PEERS)(?:_ADDR\w*|_URLS?)?|INITIAL_CLUSTER)$/;
+/** etcd's variables that list members. */
+const MEMBER_LIST = /^ETCD_(?:PEERS|INITIAL_CLUSTER)$/;
 
 /**
- * Reports each ignored variable that lists several members. That is an error, because each listed member would create
- * its own store. A variable of etcd without this member's name or client address only causes a warning: it may belong
+ * Reports each etcd variable that lists several members. That is an error, because each listed member would create
+ * its own store. A variable without this member's name or client address only causes a warning: it may belong
  * to an etcd on the same machine.
  */
 export function checkIgnoredMemberLists(
@@ -57,8 +56,8 @@ export function checkIgnoredMemberLists(
   const advice =
     "give --peer-listen, --bootstrap-expect and --join, or run quorate-etcd with etcd's settings. To run alone, remove the variable";
   for (const [name, text = ''] of variables) {
-    if (!MEMBER_LIST.test(name) || VARIABLES.includes(name) || !text.includes(',')) continue;
-    const isForeign = name.startsWith('ETCD_') && !text.split(/[\s,=/"']+/).some(isThisMember);
+    if (!MEMBER_LIST.test(name) || !text.includes(',')) continue;
+    const isForeign = !text.split(/[\s,=/"']+/).some(isThisMember);
     (isForeign ? warnings : errors).push(
       `${name} lists members, but is not a setting, so this member's store would be separate from theirs: ${advice}`,
     );

@@ -3,20 +3,11 @@ import type { OpenOptions } from '@quorate/replica';
 import type { Kind } from './kinds.js';
 
 export interface Setting<T> {
-  /**
-   * Environment variable. If the setting has two, this is the older one, which is also its key in JSON and in log
-   * fields.
-   */
+  /** Environment variable, which is also the setting's key in JSON and in log fields. */
   readonly name: string;
-  /**
-   * The variable that is named after the flag, which the manual and messages use. For most settings it equals
-   * `name`. @internal
-   */
-  readonly variable: string;
-  /**
-   * Flag of `quorate serve`, without its dashes. By default, the variable in lower case with dashes, and without
-   * `QUORATE_`. @internal
-   */
+  /** The variable by which `.env1` to `.env3` give the setting, if that differs from `name`. @internal */
+  readonly secondName?: string;
+  /** Flag of `quorate serve`: the variable in lower case with dashes, and without `QUORATE_`. @internal */
   readonly flag: string;
   readonly kind: Kind<T>;
   /** The default value, if any. See also `required`. */
@@ -52,17 +43,14 @@ type OptionOf<T> = {
   readonly [K in keyof OpenOptions]-?: T extends NonNullable<OpenOptions[K]> ? K : never;
 }[keyof OpenOptions];
 
-type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'variable' | 'kind' | 'doc' | 'option'>> & {
+type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'flag' | 'kind' | 'doc' | 'option'>> & {
   readonly option?: OptionOf<T>;
 };
 
 export function setting<T>(name: string, kind: Kind<T>, doc: string, extras: Extras<T> = {}): Setting<T> {
-  const flag = flagName(name).replace(/^quorate-/, '');
-  const variable = extras.flag === undefined ? name : `QUORATE_${extras.flag.toUpperCase().replaceAll('-', '_')}`;
-  return { name, variable, flag, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
-}
-
-/** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */
-export function flagName(name: string): string {
-  return name.toLowerCase().replaceAll('_', '-');
+  const flag = name
+    .toLowerCase()
+    .replaceAll('_', '-')
+    .replace(/^quorate-/, '');
+  return { name, flag, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
 }

@@ -12,7 +12,7 @@ import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
 import { type UiConfig, uiSettings } from './ui-settings.js';
 
-export { flagName, type Setting } from './setting.js';
+export { type Setting } from './setting.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -121,11 +121,11 @@ export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'addressFromPeer' 
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
   serverAddress: setting(
-    'SERVER_ADDRESS',
+    'QUORATE_LISTEN',
     address(0),
     'address to listen on for client traffic (gRPC and HTTP); port 0 picks a free port',
     {
-      flag: 'listen',
+      secondName: 'SERVER_ADDRESS',
       required: 'always',
       etcd: '--listen-client-urls',
     },
@@ -165,39 +165,39 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     { default: 1000, live: true, etcd: 'ignored' },
   ),
   raftLeader: setting(
-    'SERVICE_RAFT_LEADER',
+    'QUORATE_BOOTSTRAP',
     boolean,
     'create a new single-member cluster if the data directory is empty, once a majority of the members in --join has ' +
       'responded as empty',
-    { flag: 'bootstrap', required: 'founder', etcd: '--initial-cluster' },
+    { secondName: 'SERVICE_RAFT_LEADER', required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
-    'SERVICE_RAFT_STORE_DIR',
+    'QUORATE_DATA_DIR',
     text('a directory path without surrounding quotes or control characters', FOLDER),
     'path to the data directory, which is created if it does not exist',
-    { flag: 'data-dir', required: 'raft', etcd: '--data-dir' },
+    { secondName: 'SERVICE_RAFT_STORE_DIR', required: 'raft', etcd: '--data-dir' },
   ),
   raftAddress: setting(
-    'SERVICE_RAFT_ADDR',
+    'QUORATE_PEER_LISTEN',
     address(1),
     'address to listen on for traffic from other members; if unset, the member runs standalone',
     {
-      flag: 'peer-listen',
+      secondName: 'SERVICE_RAFT_ADDR',
       required: 'raft',
       etcd: '--listen-peer-urls',
     },
   ),
   raftNodeId: setting(
-    'SERVICE_RAFT_NODE_ID',
+    'QUORATE_NAME',
     text('1 to 128 printable characters without spaces, commas or surrounding quotes', NAME),
     'name of this member',
-    { flag: 'name', required: 'raft', etcd: '--name' },
+    { secondName: 'SERVICE_RAFT_NODE_ID', required: 'raft', etcd: '--name' },
   ),
   raftJoinAddresses: setting(
-    'SERVICE_RAFT_JOIN_ADDR',
+    'QUORATE_JOIN',
     addressList,
     "comma-separated client addresses of the cluster's members; a member with an empty data directory uses them to join",
-    { flag: 'join', default: [], etcd: '--initial-cluster' },
+    { secondName: 'SERVICE_RAFT_JOIN_ADDR', default: [], etcd: '--initial-cluster' },
   ),
   joinAlso: setting(
     'QUORATE_JOIN_ALSO',
@@ -207,11 +207,11 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     { default: [], etcd: 'ignored' },
   ),
   expect: setting(
-    'QUORATE_EXPECT',
+    'QUORATE_BOOTSTRAP_EXPECT',
     integer('members', 1, 9),
     'number of members that bootstrap a new cluster together, once all members in --join have responded as empty; ' +
       'list them first in --join on every member',
-    { flag: 'bootstrap-expect', etcd: '--initial-cluster' },
+    { etcd: '--initial-cluster' },
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
@@ -242,17 +242,17 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     etcd: 'ignored',
   }),
   advertiseAddress: setting(
-    'QUORATE_ADVERTISE_ADDRESS',
+    'QUORATE_ADVERTISE',
     address(1),
     "address at which clients and other members can reach this member's client port (default: the listen " +
       'address, with 0.0.0.0 replaced by the host of the peer address)',
-    { flag: 'advertise', etcd: '--advertise-client-urls' },
+    { etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(
-    'QUORATE_RAFT_ADVERTISE_ADDRESS',
+    'QUORATE_PEER_ADVERTISE',
     address(1),
     'peer address to advertise to other members (default: the peer listen address)',
-    { flag: 'peer-advertise', etcd: '--initial-advertise-peer-urls' },
+    { etcd: '--initial-advertise-peer-urls' },
   ),
   heartbeatIntervalMs: setting(
     'QUORATE_HEARTBEAT_INTERVAL',
@@ -305,11 +305,11 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     { option: 'clusterVersionMax' },
   ),
   quotaBytes: setting(
-    'QUORATE_QUOTA_BYTES',
+    'QUORATE_QUOTA',
     size(1, 1024 * 1024 * MEBIBYTE),
     'memory limit for keys, values and history, such as 4GiB. Puts are rejected once the limit is reached ' +
       "(default: half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB)",
-    { flag: 'quota', option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
+    { option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
   ),
   txnOperationsMax: setting(
     'QUORATE_TXN_OPERATIONS_MAX',
@@ -428,7 +428,7 @@ export function memberOptions(config: Config): Partial<OpenOptions> {
   return { ...Object.fromEntries(given.map((key) => [settings[key].option, config[key]])), ...(backup && { backup }) };
 }
 
-/** Environment variables used by other commands. The server does not warn about them as unknown settings. */
+/** The variables that other commands and the Compose files read or set. A member's environment may have them too. */
 export const OTHER_VARIABLES: readonly string[] = [
   'QUORATE_ENDPOINTS',
   'QUORATE_USER',
@@ -437,4 +437,8 @@ export const OTHER_VARIABLES: readonly string[] = [
   'QUORATE_CACERT',
   'QUORATE_CERT',
   'QUORATE_KEY',
+  'QUORATE_LOCK_KEY',
+  'QUORATE_LOCK_REVISION',
+  'QUORATE_IMAGE',
+  'QUORATE_BACKUP_SECRETS',
 ];

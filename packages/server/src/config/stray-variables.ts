@@ -1,30 +1,26 @@
 /**
- * Keeps a stray variable from creating a new store. Releases up to 0.10.0 ignored QUORATE_BOOTSTRAP and
- * QUORATE_DATA_DIR, so a setup that uses flags or older variables may hold them as a start script's own, or as a
- * forgotten guess.
+ * Keeps a stray variable from creating a new store. A setup that uses flags or second names may hold QUORATE_BOOTSTRAP
+ * or QUORATE_DATA_DIR as a start script's own variable.
  */
+import type { RawValue } from './raw-value.js';
 import { type Config, type SettingKey, settings } from './settings.js';
 import { IMAGE_DEFAULTS } from './variables.js';
 
-/** A setting's possible texts, and the variable that holds them unless a flag does. */
-type Given = { readonly readings: readonly string[]; readonly variable?: string } | undefined;
-type Find = (key: SettingKey) => Given;
+type Find = (key: SettingKey) => RawValue | undefined;
 
-function isFlagOrOlder(key: SettingKey, find: Find): boolean {
+function isFlagOrSecondName(key: SettingKey, find: Find): boolean {
   const given = find(key);
-  return given !== undefined && given.variable !== settings[key].variable;
+  return given !== undefined && given.variable !== settings[key].name;
 }
 
-/** Whether `given` is a QUORATE_BOOTSTRAP that must be ignored. If so, adds a warning. */
-export function isStrayBootstrap(given: Given, find: Find, warnings: string[]): boolean {
-  const { variable, kind } = settings.raftLeader;
-  if (given?.variable !== variable || given.readings.some((text) => kind.parse(text) === false)) return false;
-  if (!isFlagOrOlder('raftJoinAddresses', find) && !isFlagOrOlder('expect', find)) return false;
-  warnings.push(
-    `the variable ${variable} is ignored beside --join, --bootstrap-expect and their older variables: ` +
-      'give the flag instead, if this member should bootstrap a cluster by itself',
-  );
-  return true;
+/** Returns an error if QUORATE_BOOTSTRAP would bootstrap a member that a flag or a second name tells to join. */
+export function strayBootstrapErrors({ raftLeader }: Partial<Config>, find: Find): readonly string[] {
+  if (!raftLeader || isFlagOrSecondName('raftLeader', find)) return [];
+  if (!isFlagOrSecondName('raftJoinAddresses', find)) return [];
+  return [
+    'the variable QUORATE_BOOTSTRAP cannot be combined with --join or SERVICE_RAFT_JOIN_ADDR: ' +
+      'remove it, or give --bootstrap if this member should bootstrap a cluster by itself',
+  ];
 }
 
 /**
@@ -38,9 +34,9 @@ export function strayDirectoryErrors(
   memberIn: (dir: string) => string | undefined = () => undefined,
 ): readonly string[] {
   const isImage = Object.entries(IMAGE_DEFAULTS).some(([variable, text]) => env[variable] === text);
-  if (!isImage || dir === undefined || name === undefined || isFlagOrOlder('raftStoreDir', find)) return [];
+  if (!isImage || dir === undefined || name === undefined || isFlagOrSecondName('raftStoreDir', find)) return [];
 
-  const imageDir = IMAGE_DEFAULTS[settings.raftStoreDir.variable] ?? '';
+  const imageDir = IMAGE_DEFAULTS[settings.raftStoreDir.name] ?? '';
   if (memberIn(imageDir) !== name || memberIn(dir) !== undefined) return [];
   return [
     'the variable QUORATE_DATA_DIR points to a directory without a store, ' +

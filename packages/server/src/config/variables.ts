@@ -1,9 +1,5 @@
-/**
- * Lists the settings' environment variables, and detects typos such as a missing line break or `=`. Every name that
- * these functions return comes from the table of settings, so a message may show it.
- */
-import { editDistance, nearest } from '@quorate/api/common';
-import { interpretVariable } from './readings.js';
+/** Lists the settings' environment variables, and tells them from unknown ones. */
+import { nearest } from '@quorate/api/common';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
 
 /** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */
@@ -11,9 +7,9 @@ export function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 's
   return secret ? [name, `${name}_FILE`] : [name];
 }
 
-/** Maps a setting's older variable (SERVER_ADDRESS) to the one named after its flag (QUORATE_LISTEN). */
-export const VARIABLE_ALIASES: ReadonlyMap<string, string> = new Map(
-  Object.values(settings).flatMap(({ name, variable }) => (name === variable ? [] : [[name, variable]])),
+/** Maps a setting's variable (QUORATE_LISTEN) to its second name (SERVER_ADDRESS). */
+export const SECOND_NAMES: ReadonlyMap<string, string> = new Map(
+  Object.values(settings).flatMap(({ name, secondName }) => (secondName === undefined ? [] : [[name, secondName]])),
 );
 
 /** The defaults that deploy/Dockerfile puts into the environment. */
@@ -26,7 +22,7 @@ export const IMAGE_DEFAULTS: Readonly<Record<string, string>> = {
 
 export const VARIABLES: readonly string[] = [
   ...settingKeys.flatMap((key) => variablesOf(settings[key])),
-  ...VARIABLE_ALIASES.values(),
+  ...SECOND_NAMES.values(),
   ...OTHER_VARIABLES,
 ];
 
@@ -41,24 +37,6 @@ const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => s
  * such as QUORATE_ROOT_PASSWORD2.
  */
 const APPENDED_SECRET_CHARS_MIN = 8;
-/**
- * Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own
- * QUORATE_TMP_DIR.
- */
-const LONG_NAME_LETTERS = 16;
-
-const OFF = /^(?:false|f|no|none|off|disabled?|0)?$/i;
-const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_AUTO'];
-/**
- * Wrong names that users may guess for each security feature, and the real settings that turn it on. A script's own
- * QUORATE_ROOT_DIR or QUORATE_JOIN_ADDR must not match.
- */
-const GUESSED_NAMES: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^QUORATE_(?:TLS|SSL)(?:_|$)/, TLS_SWITCHES],
-  [/^QUORATE_PEER_TLS(?:_|$)/, ['QUORATE_PEER_TLS_CERT_FILE', ...TLS_SWITCHES]],
-  [/^QUORATE_ROOT_(?:PASS|PW|SECRET|CERT)/, ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_CERTIFICATE']],
-  [/^QUORATE_JOIN_(?:TOK|PASS|SECRET|KEY)/, ['QUORATE_JOIN_TOKEN']],
-];
 
 /** Returns the one of `names` that the text assigns a value to, in capital or small letters. */
 export function findAssignedName(text: string, names: readonly string[] = VARIABLES): string | undefined {
@@ -81,7 +59,7 @@ export function mergedVariableErrors(
   names: readonly string[] = VARIABLES,
 ): readonly string[] {
   return names.flatMap((name) => {
-    const swallowed = findAssignedName(interpretVariable(env[name] ?? '').at(-1) ?? '', names);
+    const swallowed = findAssignedName(env[name] ?? '', names);
     return swallowed === undefined ? [] : [`${name} (environment): the value ${embeddedAssignmentMessage(swallowed)}`];
   });
 }
@@ -90,7 +68,7 @@ export function mergedVariableErrors(
  * Returns the secret whose value follows its name without `=`. Such a line passes for an assignment if the value has a
  * `=` of its own.
  */
-export function secretMissingEquals(variable: string): string | undefined {
+function secretMissingEquals(variable: string): string | undefined {
   const capitals = variable.toUpperCase();
   return SECRETS.find(
     (name) =>
@@ -100,44 +78,22 @@ export function secretMissingEquals(variable: string): string | undefined {
   );
 }
 
-function sorted(letters: string): string {
-  return letters.split('').toSorted().join('');
-}
-
-export function lettersOf(name: string): string {
-  return name.toUpperCase().replace(/[^A-Z]/g, '');
-}
-
-/** Returns the one of `names` from which a variable that is no setting differs by one or two letters. */
-export function misspeltAs(variable: string, names: readonly string[]): string | undefined {
-  const letters = lettersOf(variable);
-  const isClose = (known: string): boolean => {
-    const isSwap = sorted(known) === sorted(letters);
-    const typosMax = known.length < LONG_NAME_LETTERS && !isSwap ? 1 : 2;
-    return Math.abs(known.length - letters.length) <= typosMax && editDistance(known, letters) <= typosMax;
-  };
-  if (VARIABLES.includes(variable.toUpperCase()) || !names.map(lettersOf).some(isClose)) return undefined;
-  const meant = nearest(variable, VARIABLES);
-  return names.find((name) => name === meant);
-}
-
 /**
- * If an unknown variable seems meant to turn on a security feature that is off, returns the setting that would turn it
- * on.
+ * Whether a variable has Quorate's prefix and a value, but is no setting. Windows programs may put a byte order mark
+ * before the name.
  */
-export function intendedSecuritySetting(
-  variable: string,
-  value: string,
-  textOf: (name: string) => string,
-): string | undefined {
-  if (VARIABLES.includes(variable) || secretMissingEquals(variable) !== undefined || OFF.test(value)) return undefined;
-  const [, switches = []] = GUESSED_NAMES.find(([guess]) => guess.test(variable)) ?? [];
-  return switches.some((name) => !OFF.test(textOf(name) + textOf(`${name}_FILE`))) ? undefined : switches[0];
+export function isUnknownOwn(name: string, text: string | undefined): boolean {
+  return /^\ufeff?QUORATE[_-]/i.test(name) && Boolean(text) && !VARIABLES.includes(name);
 }
 
-/** Returns the end of the warning about an unknown variable. */
+/** Names an unknown variable, but not a secret that has become a part of its name. */
 export function unknownVariableMessage(variable: string): string {
-  const capitals = variable.toUpperCase();
+  const glued = secretMissingEquals(variable);
+  if (glued !== undefined) return `missing "=" after ${glued}`;
+
+  const shown = /^\ufeff?[\w-]*/.exec(variable)?.[0] ?? '';
+  const capitals = shown.toUpperCase();
   const suggestion = VARIABLES.find((name) => capitals === `QUORATE_${name}`) ?? nearest(capitals, VARIABLES);
-  return `is not a setting and is ignored${suggestion === undefined ? '' : `; did you mean ${suggestion}?`}`;
+  const advice = suggestion === undefined ? ': rename or remove it' : `; did you mean ${suggestion}?`;
+  return `${shown.replace('\ufeff', '(byte order mark)')} is not a setting${advice}`;
 }

@@ -11,7 +11,6 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { type DecodeLimits, endOfString, excessOf, TooManyPartsError } from '@quorate/proto';
-import { isDecoded } from '../config/text-file.js';
 
 /** No route has more than a few fields, but unknown ones are ignored. */
 export const BODY_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_000 };
@@ -28,7 +27,7 @@ export function decodeStringFields<Name extends string>(
 ): StringFields<Name> | undefined {
   if (body === undefined || body.length === 0) return undefined;
   const text = asText(body);
-  if (!isDecoded(text) && !isUtf8(body)) return undefined;
+  if (text.includes('\ufffd') && !isUtf8(body)) return undefined;
 
   const value = excessOf(text, BODY_LIMITS) === undefined ? parseFirstValue(text) : undefined;
   if (value === null) return {};

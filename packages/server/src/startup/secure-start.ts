@@ -8,7 +8,7 @@ import type { ClientGate } from '@quorate/core';
 import type { Member } from '@quorate/replica';
 import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
-import { unexpandedMessage } from '../config/readings.js';
+import { unexpandedMessage } from '../config/placeholders.js';
 import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';

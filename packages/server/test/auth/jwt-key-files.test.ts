@@ -21,10 +21,10 @@ test('JWT key files are decoded as text, but HMAC secret files are read verbatim
   };
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const pem = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
-  const utf16 = Buffer.from(`\ufeff${pem}`, 'utf16le');
-  const token = new Jwt(await load('ES256', utf16)).issue('anna', 1) ?? '';
+  const marked = Buffer.from(`\ufeff${pem}`);
+  const token = new Jwt(await load('ES256', marked)).issue('anna', 1) ?? '';
   assert.equal(new Jwt(await load('ES256', pem)).read(token)?.username, 'anna');
-  assert.deepEqual((await load('HS256', utf16)).privateKey, utf16);
+  assert.deepEqual((await load('HS256', marked)).privateKey, marked);
   await assert.rejects(load('ES256', privateKey.export({ type: 'pkcs8', format: 'der' })), /key is not in PEM format/);
   const locked = privateKey.export({ type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' });
   await assert.rejects(load('ES256', locked), /key is encrypted with a passphrase/);

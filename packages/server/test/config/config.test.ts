@@ -1,7 +1,7 @@
 /** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { editDistance, nearest } from '@quorate/api/common';
+import { decodeTextFile, editDistance, nearest } from '@quorate/api/common';
 import * as fc from 'fast-check';
 import { backupOptions } from '../../src/config/backup-settings.js';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';
@@ -9,7 +9,6 @@ import { parseEnvFile } from '../../src/config/env-file.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
 import { configJson, configTable } from '../../src/config/print.js';
 import type { Config, SettingKey } from '../../src/config/settings.js';
-import { decodeTextFile } from '../../src/config/text-file.js';
 
 const SEED_FILE = `SERVER_ADDRESS=localhost:8889
 SERVICE_KEY_MAX_LEN=100
@@ -56,13 +55,16 @@ test('a secret file is read verbatim except for its trailing newline, and is nev
 });
 
 test('quotes and # in QUORATE_ROOT_PASSWORD are part of the password', () => {
-  assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word\n' } }).rootPassword, '"pass" #word');
+  assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word' } }).rootPassword, '"pass" #word');
+  for (const text of ['a password\n', '\ufeffa password']) {
+    assert.match(refused({ env: { QUORATE_ROOT_PASSWORD: text } }).join(), /remove the quotes, spaces, line end/);
+  }
 });
 
 test('a root password that is empty or starts with # is never silently ignored', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '#first-character' } }).rootPassword, '#first-character');
   for (const given of [
-    { file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=#first-character` },
+    { file: `${SEED_FILE}QUORATE_ROOT_PASSWORD= # none yet` },
     { env: { QUORATE_ROOT_PASSWORD: '' } },
     { env: { QUORATE_ROOT_PASSWORD_FILE: '' } },
   ]) {
@@ -106,27 +108,14 @@ test('a secret in angle brackets is accepted with a warning that does not reveal
 test('a join token that begins with # is never silently ignored', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
-  assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: `\ufeff${token}\r\n` } }).joinToken, token);
-  assert.match(refused({ env: { QUORATE_JOIN_TOKEN: ` ${token}` } }).join(), /16 to 256/);
   assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN="${token}"` }).joinToken, token);
   assert.match(refused({ env: { QUORATE_JOIN_TOKEN: '#short' } }).join(), /16 to 256/);
   const unquoted = refused({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${token}` }).join();
-  assert.match(unquoted, /^QUORATE_JOIN_TOKEN is empty: .*must be quoted/);
+  assert.match(unquoted, /^.env line 10 would cut QUORATE_JOIN_TOKEN at #: quote/);
   assert.ok(!unquoted.includes(token));
   for (const unset of ['', ' # none yet']) {
-    assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: unset } }).joinToken, undefined);
     assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${unset}` }).joinToken, undefined);
   }
-});
-
-test('quotes around QUORATE_JOIN_TOKEN never become part of the token', () => {
-  const token = 'sixteen-characters';
-  for (const text of [`"${token}"\r`, `'${token}'\n`, `\ufeff"${token}"`]) {
-    assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: text } }).joinToken, token);
-  }
-  assert.deepEqual(refused({ env: { QUORATE_JOIN_TOKEN: `"${token}"` } }), [
-    'QUORATE_JOIN_TOKEN (environment) is ambiguous: remove the quotes, comments and spaces around the value',
-  ]);
 });
 
 test('an empty join token is treated as unset, with a warning', () => {
@@ -201,7 +190,7 @@ test('the order of precedence is flags, environment, env file, defaults', () => 
   assert.equal(origins.get('requestTimeoutMs'), 'flag --router-request-timeout');
   assert.equal(origins.get('keysMax'), '.env');
   assert.equal(origins.get('debug'), 'default');
-  assert.equal(origins.get('advertiseAddress'), 'from SERVER_ADDRESS');
+  assert.equal(origins.get('advertiseAddress'), 'from QUORATE_LISTEN');
 });
 
 test('an empty value in the environment or env file is treated as unset', () => {
@@ -315,73 +304,69 @@ test('a wildcard address is never advertised', () => {
   assert.match(result.warnings.join(), /set QUORATE_ADVERTISE/);
 });
 
-test('unknown variables in an env file cause a warning with a suggestion', () => {
-  const result = parse({
-    file: `${SEED_FILE}SERVICE_KEY_MAXLEN=5\nQUORATE_UNHEARD_OF=1\nPATH_X=2\nQUORATE_ENDPOINTS=a:1\n`,
-  });
-  assert.ok(result.ok);
-  assert.deepEqual(result.warnings, [
-    '.env line 10 is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
-    '.env line 11 is not a setting and is ignored',
+test('an unknown variable with a prefix that other programs share causes a warning', () => {
+  const file = `${SEED_FILE}SERVICE_KEY_MAXLEN=5\nPATH_X=2\nservice_debug=1\n`;
+  const { ok, warnings } = parse({ file, env: { SERVICE_RAFT_ADRESS: 'a:1', SERVER_SOFTWARE: 'x' } });
+  assert.ok(ok);
+  assert.deepEqual(warnings, [
+    '.env line 10: SERVICE_KEY_MAXLEN is not a setting; did you mean SERVICE_KEY_MAX_LEN?',
+    '.env line 12: service_debug is not a setting; did you mean SERVICE_DEBUG?',
+    'environment: SERVICE_RAFT_ADRESS is not a setting; did you mean SERVICE_RAFT_ADDR?',
   ]);
 });
 
-test('a misspelt security setting prevents startup', () => {
-  for (const [typo, name] of [
-    ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
-    ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
-    ['QUORATE_TLS_CERT', 'QUORATE_TLS_CERT_FILE'],
-    ['QUORATE_TSL_DIR', 'QUORATE_TLS_DIR'],
-    ['QUORATE_ROOT_PW', 'QUORATE_ROOT_PASSWORD'],
-    ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
+test('an unknown QUORATE_ variable is refused, unless it is empty', () => {
+  for (const [name, advice] of [
+    ['QUORATE_ROOT_PASWORD', '; did you mean QUORATE_ROOT_PASSWORD?'],
+    ['quorate_join_token', '; did you mean QUORATE_JOIN_TOKEN?'],
+    ['QUORATE_SOMETHING_UNHEARD_OF', ': rename or remove it'],
   ] as const) {
-    const error = `a variable looks like a misspelling of ${name}, which is not set: rename or remove the variable`;
-    const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
-    assert.deepEqual(
-      results.map((result) => !result.ok && result.errors),
-      [[`environment: ${error} ${typo}`], [`.env line 10: ${error}`]],
-    );
+    const error = `${name} is not a setting${advice}`;
+    assert.deepEqual(refused({ env: { [name]: 'hush' } }), [`environment: ${error}`]);
+    assert.deepEqual(refused({ file: `${SEED_FILE}${name}=hush\n` }), [`.env line 10: ${error}`]);
+    accepted({ env: { [name]: '' }, file: `${SEED_FILE}${name}=\n` });
   }
-  assert.ok(parse({ env: { QUORATE_JOIN_TOKN: 'old', QUORATE_JOIN_TOKEN: 'the-token-of-this-test' } }).ok);
-  assert.ok(parse({ env: { QUORATE_ROOT_PASWORD: '' } }).ok);
-  assert.ok(!parse({ env: { QUORATE_TLS_CERT: 'a.crt', QUORATE_TLS_AUTO: 'false' } }).ok);
-  assert.ok(parse({ env: { QUORATE_TLS_MODE: 'disabled' } }).ok);
-  const own = { QUORATE_TMP_DIR: 'a', QUORATE_ROOT_DIR: 'a', QUORATE_JOIN_ADDR: 'a', QUORATE_TLS_ENABLED: 'false' };
-  assert.ok(parse({ env: { ...own, QUORATE_TLS_SERVICE_HOST: '127.0.0.1' } }).ok);
+  refused({ env: { QUORATE_PORT: '2379' } });
 });
 
-test('misspelt Quorate variables cause a warning, but unrelated environment variables do not', () => {
-  const result = parse({
-    env: {
-      QUORATE_ELECTION_TIMOUT: '1s',
-      SERVICE_RAFT_ADRESS: 'a:1',
-      QUORATE_ENDPOINTS: 'a:1',
-      QUORATE_LOG_LEVEL: 'warn',
-      SERVICE_OTHER: '1',
-      SERVER_SOFTWARE: 'x',
-      // Kubernetes sets these variables for a service called quorate.
-      QUORATE_SERVICE_HOST: '10.0.0.1',
-      QUORATE_SERVICE_PORT: '8888',
-      QUORATE_SERVICE_PORT_HTTP: '8888',
-      QUORATE_PORT: 'tcp://10.0.0.1:8888',
-      QUORATE_PORT_8888_TCP: 'tcp://10.0.0.1:8888',
-      QUORATE_PORT_8888_TCP_ADDR: '10.0.0.1',
-    },
-  });
-  assert.ok(result.ok);
-  assert.deepEqual(result.warnings, [
-    'environment: QUORATE_ELECTION_TIMOUT is not a setting and is ignored; did you mean QUORATE_ELECTION_TIMEOUT?',
-    'environment: SERVICE_RAFT_ADRESS is not a setting and is ignored; did you mean SERVICE_RAFT_ADDR?',
-  ]);
+test('the variables of Kubernetes, Docker links and the client commands are ignored', () => {
+  const injected = ['quorate', 'quorate-headless', 'quorate-ui', 'quorate-2', 'eu-quorate'].flatMap((service) =>
+    Object.entries({
+      SERVICE_HOST: '10.0.0.1',
+      SERVICE_PORT: '2379',
+      SERVICE_PORT_CLIENT: '2379',
+      PORT: 'tcp://10.0.0.1:2379',
+      PORT_2379_TCP: 'tcp://10.0.0.1:2379',
+      PORT_2379_TCP_ADDR: '10.0.0.1',
+      PORT_2379_TCP_PORT: '2379',
+      PORT_2379_TCP_PORT_END: '2380',
+      PORT_2379_TCP_PROTO: 'tcp',
+      NAME: `/web/${service}`,
+      ENV_QUORATE_LISTEN: ':2379',
+    }).map(([name, text]) => [`${service.toUpperCase().replace('-', '_')}_${name}`, text]),
+  );
+  const commands = [
+    'ENDPOINTS',
+    'USER',
+    'PASSWORD',
+    'PASSWORD_FILE',
+    'CACERT',
+    'CERT',
+    'KEY',
+    'LOCK_KEY',
+    'LOCK_REVISION',
+  ];
+  const env = Object.fromEntries([...injected, ...commands.map((name) => [`QUORATE_${name}`, 'x'])]);
+  assert.deepEqual(parse({ env }), parse());
 });
+
+const unclosed = (quote: string): string =>
+  `.env line 2 has unbalanced quotes in SERVER_ADDRESS: the value must end at its second ${quote}`;
 
 test('a malformed line in an env file is reported with its line number', () => {
   const allowed = '(expected NAME=value, NAME="value", a # comment, or a blank line)';
-  const unclosed = (quote: string): string =>
-    `.env line 2: the value of SERVER_ADDRESS begins with ${quote} but does not end with a matching quote ${allowed}`;
   const cases: readonly (readonly [string, string])[] = [
     ['garbage line', `.env line 2 is malformed ${allowed}`],
-    ['SERVER_ADDRESS: localhost:9901', `.env line 2 is malformed ${allowed}`],
     ['=5', `.env line 2 is malformed ${allowed}`],
     ['SERVER ADDRESS=localhost:9901', `.env line 2 is malformed ${allowed}`],
     ['SERVER_ADDRESS="localhost:9901', unclosed('"')],
@@ -396,7 +381,7 @@ test('a malformed line in an env file is reported with its line number', () => {
   assert.equal(refused({ file: 'a\nSERVICE_KEY_MAX_LEN=x\nb\n' }).length, 3);
 });
 
-test('env files are parsed the same way as in Node.js', () => {
+test('an env file may have comments, quotes, empty lines and values of several lines', () => {
   const file = `\uFEFF# comment
 
  SERVER_ADDRESS = localhost:8888 # here
@@ -415,7 +400,7 @@ TWICE=it's
 LAST.NAME-1=x=y`;
   const { values, errors } = parseEnvFile(file);
   assert.deepEqual(errors, []);
-  const first = Object.entries(values).map(([name, { readings }]) => [name, readings[0]]);
+  const first = [...values].map(([name, { text }]) => [name, text]);
   assert.deepEqual(Object.fromEntries(first), {
     SERVER_ADDRESS: 'localhost:8888',
     A: 'b',
@@ -457,11 +442,11 @@ test('--print-config shows each value and where it came from, as a table and as 
   const result = parse({ flags: { raftTimeoutMs: '90s' } });
   assert.ok(result.ok);
   const table = configTable(result.entries);
-  assert.match(table, /^SERVER_ADDRESS +localhost:8889 +\.env$/m);
+  assert.match(table, /^QUORATE_LISTEN +localhost:8889 +\.env$/m);
   assert.match(table, /^SERVICE_RAFT_TIMEOUT +1m30s +flag --service-raft-timeout$/m);
   assert.match(table, /^SERVER_SHUTDOWN_TIMEOUT +5s +default$/m);
   const json = JSON.parse(configJson(result.entries)) as Record<string, unknown>;
-  assert.deepEqual(json['SERVICE_RAFT_NODE_ID'], { value: 'node2', origin: '.env', flag: '--service-raft-node-id' });
+  assert.deepEqual(json['QUORATE_NAME'], { value: 'node2', origin: '.env', flag: '--name' });
   const secret = { key: 'raftNodeId', name: 'X', value: 'hush', origin: '.env', secret: true } as const;
   assert.ok(!configTable([secret]).includes('hush') && !configJson([secret]).includes('hush'));
 });
@@ -508,79 +493,43 @@ test('a correction for a misspelt name is suggested only if there is a close mat
   assert.equal(nearest('QUORATE_A', ['SERVICE_RAFT_JOIN_ADDR']), undefined);
 });
 
-/**
- * Functions that each add quotes, whitespace or a comment to a value. A shell would strip these additions, but
- * `docker run --env-file` keeps them.
- */
-const KEPT: readonly ((value: string) => string)[] = [
-  (value) => `"${value}"`,
-  (value) => `'${value}'`,
-  (value) => `${value}\r`,
-  (value) => ` ${value} `,
-  (value) => `${value} # a comment`,
-  (value) => `"${value}" # a comment\r`,
-];
-
-test('quotes, comments and line endings are stripped from environment values', () => {
-  const wanted = { SERVICE_RAFT_STORE_DIR: '/data', SERVICE_RAFT_NODE_ID: 'n1', SERVICE_RAFT_ADDR: 'localhost:1' };
-  for (const keep of KEPT) {
-    const env = Object.fromEntries(Object.entries(wanted).map(([name, value]) => [name, keep(value)]));
-    const result = parse({ env });
-    assert.ok(result.ok, result.ok ? '' : result.errors.join());
-    const { raftStoreDir, raftNodeId, raftAddress } = result.config;
-    assert.deepEqual([raftStoreDir, raftNodeId, raftAddress], ['/data', 'n1', 'localhost:1'], keep('x'));
-    assert.equal(result.warnings.length, 3);
-    assert.match(result.warnings.join(), /^SERVICE_RAFT_STORE_DIR \(environment\): quotes, .* are left out/);
+test('quotes, spaces and line ends around a value in the environment are refused', () => {
+  for (const text of ['"sixteen-characters"', "'sixteen-characters'", 'sixteen-characters\r', ' sixteen-characters ']) {
+    for (const name of ['SERVICE_RAFT_STORE_DIR', 'QUORATE_JOIN_TOKEN']) {
+      assert.deepEqual(refused({ env: { [name]: text } }), [
+        `${name} (environment): remove the quotes, spaces, line end or byte order mark around the value`,
+      ]);
+    }
   }
-  assert.deepEqual(accepted({ env: { SERVICE_RAFT_JOIN_ADDR: '""' } }).raftJoinAddresses, ['localhost:8888']);
-  assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
+  assert.match(refused({ env: { SERVICE_RAFT_STORE_DIR: '/data # a comment' } }).join(), /invalid value/);
 });
 
-test('an existing member keeps its name and data directory when those settings contain quotes or #', () => {
-  const env = { SERVICE_RAFT_STORE_DIR: '"/data"', SERVICE_RAFT_NODE_ID: "'n1'" };
-  const config = accepted({ env, members: { '"/data"': "'n1'" } });
-  assert.deepEqual([config.raftStoreDir, config.raftNodeId], ['"/data"', "'n1'"]);
-  const file = SEED_FILE.replace('"./node2"', './node#2').replace('ID=node2', 'ID=node#2');
-  const before = accepted({ file, members: { './node': 'node' } });
-  assert.deepEqual([before.raftStoreDir, before.raftNodeId], ['./node', 'node']);
+test('a value that the parser of env files would change is refused', () => {
+  for (const [line, error] of [
+    ['SERVICE_RAFT_NODE_ID=node#1', /^.env line 10 would cut SERVICE_RAFT_NODE_ID at #/],
+    ['AWS_SECRET_ACCESS_KEY=a#b', /^.env line 10 would cut AWS_SECRET_ACCESS_KEY at #/],
+    ['SERVICE_RAFT_STORE_DIR="C:\\new"', /^.env line 10 has \\n or \\r in SERVICE_RAFT_STORE_DIR.*single quotes$/],
+  ] as const) {
+    assert.match(refused({ file: SEED_FILE + line }).join(), error);
+  }
+  const config = accepted({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID="node#1"\nSERVICE_RAFT_STORE_DIR='C:\\new'` });
+  assert.deepEqual([config.raftNodeId, config.raftStoreDir], ['node#1', 'C:\\new']);
 });
 
-test('an env file value that has two valid interpretations is rejected as ambiguous', () => {
-  const config = accepted({
-    file: `${SEED_FILE}SERVICE_KEY_MAX_LEN=50#bytes\nSERVICE_RAFT_STORE_DIR="C:\\new\\data"\n`,
-  });
-  assert.deepEqual([config.keyBytesMax, config.raftStoreDir], [50, 'C:\\new\\data']);
-  const [error] = refused({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID=node#1\n` });
-  assert.match(error ?? '', /^SERVICE_RAFT_NODE_ID \(\.env line 10\) is ambiguous: quote the value if # is part of it/);
-  assert.equal(accepted({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID="node#1"\n` }).raftNodeId, 'node#1');
-});
-
-test('lowercase variable names are accepted in an env file', () => {
-  assert.equal(accepted({ file: SEED_FILE.toLowerCase() }).raftNodeId, 'node2');
-  assert.deepEqual(parse({ file: `${SEED_FILE}service_key_maxlen=5\n` }).warnings, [
-    '.env line 10 is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
+test('a setting on two lines causes a warning', () => {
+  assert.deepEqual(parse({ file: `${SEED_FILE}SERVICE_KEY_MAX_LEN=5` }).warnings, [
+    '.env line 2 is ignored: line 10 sets SERVICE_KEY_MAX_LEN too',
   ]);
 });
 
-test('an env file can be UTF-8 or UTF-16, with any line ending', () => {
+test('an env file must be UTF-8, with any line ending and with or without a byte order mark', () => {
   const text = SEED_FILE.replace('./node2', './nöde2');
-  const little = Buffer.from(text, 'utf16le');
-  const big = Buffer.from(little).swap16();
-  const forms = [
-    Buffer.from(text),
-    Buffer.from(`\ufeff${text}`),
-    Buffer.from(text.replaceAll('\n', '\r\n')),
-    Buffer.from(text.replaceAll('\n', '\r')),
-    little,
-    big,
-    Buffer.concat([Buffer.from([0xff, 0xfe]), little]),
-    Buffer.concat([Buffer.from([0xfe, 0xff]), big]),
-  ];
-  for (const form of forms) assert.equal(accepted({ file: decodeTextFile(form) }).raftStoreDir, './nöde2');
-  const [error] = refused({ file: decodeTextFile(Buffer.from(text, 'latin1')) });
-  assert.equal(error, '.env line 6: the value of SERVICE_RAFT_STORE_DIR is not UTF-8: save the file as UTF-8');
-  const comment = Buffer.from(`# für node2\n${SEED_FILE}`, 'latin1');
-  assert.equal(accepted({ file: decodeTextFile(comment) }).raftStoreDir, './node2');
+  for (const form of [text, `\ufeff${text}`, text.replaceAll('\n', '\r\n'), text.replaceAll('\n', '\r')]) {
+    assert.equal(accepted({ file: decodeTextFile(Buffer.from(form)) }).raftStoreDir, './nöde2');
+  }
+  for (const bytes of [Buffer.from(text, 'latin1'), Buffer.from(SEED_FILE, 'utf16le')]) {
+    assert.throws(() => decodeTextFile(bytes), /not UTF-8 text/);
+  }
 });
 
 function logFormatIn(env: Record<string, string>, isTerminal: boolean): string | undefined {
@@ -666,7 +615,7 @@ test('a size can be given in bytes or with a unit', () => {
     '1TiB': 2 ** 40,
   };
   for (const [text, bytes] of Object.entries(sizes)) {
-    assert.equal(accepted({ env: { QUORATE_QUOTA_BYTES: text } }).quotaBytes, bytes, text);
+    assert.equal(accepted({ env: { QUORATE_QUOTA: text } }).quotaBytes, bytes, text);
   }
   for (const text of ['4G', '4m', '1.5', '1,5GiB', '-1GiB', '0GiB', '2TiB', 'GiB', '4GiBs', '1e9']) {
     assert.match(refused({ flags: { quotaBytes: text } }).join(), /allowed: a size from 1 to 1TiB, in bytes or/, text);

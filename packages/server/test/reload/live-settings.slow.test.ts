@@ -13,7 +13,7 @@ const ENV = {
   SERVER_ADDRESS: 'localhost:1',
   SERVICE_DEBUG: 'true',
   QUORATE_SETTINGS_FILE: 'live.env',
-  QUORATE_QUOTA_BYTES: '5MB',
+  QUORATE_QUOTA: '5MB',
 };
 
 function read(text: string | undefined, flags = {}): ConfigResult {
@@ -29,9 +29,9 @@ describe('settings file', () => {
   it('the file overrides environment variables but not command-line flags', () => {
     const quotas = [
       read(''),
-      read('QUORATE_QUOTA_BYTES=6MB'),
-      read('QUORATE_QUOTA_BYTES=6MB', { quotaBytes: '7MB' }),
-      read('QUORATE_QUOTA_BYTES='),
+      read('QUORATE_QUOTA=6MB'),
+      read('QUORATE_QUOTA=6MB', { quotaBytes: '7MB' }),
+      read('QUORATE_QUOTA='),
     ];
     assert.deepEqual(
       quotas.map((result) => configOf(result).quotaBytes),
@@ -75,15 +75,15 @@ test('a reload applies no changes if any setting is invalid', () => {
   assert.match(reload(''), /holds no setting/);
   assert.equal(reload(''), '');
   assert.match(
-    reload('QUORATE_QUOTA_BYTES=6MB\nQUORATE_LOG_LEVEL=loud'),
+    reload('QUORATE_QUOTA=6MB\nQUORATE_LOG_LEVEL=loud'),
     /^ERROR the settings are wrong.*QUORATE_LOG_LEVEL.*allowed/,
   );
   assert.equal(reload(text), '');
   assert.match(reload('QUORATE_LOG_LEVEL=debug\nQUORATE_AUDIT_LOG=/nowhere/a'), /no such directory/);
   assert.deepEqual([applied, log.level, live.hasFailed], [[], 'info', true]);
   assert.match(
-    reload('QUORATE_QUOTA_BYTES=6MB\nQUORATE_ROOT_PASSWORD=a-secret-password'),
-    /^INFO {2}settings changed changes={"QUORATE_QUOTA_BYTES":{"from":"5000000","to":"6000000"}}\nWARN {2}changed settings need a restart settings=\["QUORATE_ROOT_PASSWORD"]$/,
+    reload('QUORATE_QUOTA=6MB\nQUORATE_ROOT_PASSWORD=a-secret-password'),
+    /^INFO {2}settings changed changes={"QUORATE_QUOTA":{"from":"5000000","to":"6000000"}}\nWARN {2}changed settings need a restart settings=\["QUORATE_ROOT_PASSWORD"]$/,
   );
   assert.equal(reload(text), '');
   assert.match(reload('QUORATE_LOG_LEVEL=silent'), /settings changed/);

@@ -144,7 +144,7 @@ async function survivesEverything(installed: Installed): Promise<void> {
       return lines.every((line) => served.includes(line));
     }, lines.join(' and '));
   const member = pods.cluster.member('quorate-0');
-  await upgrade('--set', 'liveSettings.QUORATE_QUOTA_BYTES=1500000000');
+  await upgrade('--set', 'liveSettings.QUORATE_QUOTA=1500000000');
   await awaitMetric('etcd_server_quota_backend_bytes 1500000000');
   assert.ok(member.isRunning);
 

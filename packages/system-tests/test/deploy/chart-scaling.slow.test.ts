@@ -8,7 +8,7 @@ import { ON_LINUX } from './places.js';
 import type { Pods } from './pods.js';
 import { VALUES } from './release.js';
 
-const FIVE = [...VALUES.plain, '--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'];
+const FIVE = [...VALUES.plain, '--set', 'replicaCount=5,extraArgs[0]=--log-level=debug'];
 /** The log line of a round that has found both other bootstrap members empty, and has still not bootstrapped. */
 const OTHERS_ARE_EMPTY =
   /quorate-1\S+ this member has not joined a cluster.*quorate-2\S+ this member has not joined a cluster/;

@@ -154,8 +154,6 @@ helmTest('members get a join token if a further setting gives them users', async
 helmTest('members use the generated join token by default when authentication is enabled', async (release) => {
   const files = {
     'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
-    'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
-    'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
     'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
     'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
     'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
@@ -200,7 +198,7 @@ helmTest('members get a default memory limit unless the Helm values configure me
     'resources.limits.cpu=2': '4352Mi',
     'resources.limits.memory=1Gi': '1Gi',
     'resources.requests.memory=8Gi': undefined,
-    'extraArgs[0]=--quorate-quota-bytes=8000000000': undefined,
+    'extraArgs[0]=--quota=8000000000': undefined,
     'extraEnvVars[0].name=TEAM_QUOTA,extraEnvVars[0].value=x': '4352Mi',
     'extraArgs[0]=--quota=8GiB': undefined,
     'extraArgs={--quota,8GiB}': undefined,
@@ -224,7 +222,7 @@ helmTest('every pod must respond before a bootstrap, but the spare pods and the 
   for (const [replicas, ...expected] of lists) {
     await release.install(...OPEN, '--set', `replicaCount=${replicas}`);
     const { data } = release.get('ConfigMap', 'quorate-bootstrap');
-    const values = ['QUORATE_EXPECT', 'SERVICE_RAFT_JOIN_ADDR', 'QUORATE_JOIN_ALSO'].map((name) =>
+    const values = ['QUORATE_BOOTSTRAP_EXPECT', 'QUORATE_JOIN', 'QUORATE_JOIN_ALSO'].map((name) =>
       data[name]?.replace(/quorate-(\d)\.quorate-headless:2379/g, '$1'),
     );
     assert.deepEqual(values, expected);
@@ -296,9 +294,7 @@ test('the chart renders no alert rules when the replica count is zero', async (t
 
 test('every setting mentioned in deploy/ exists', () => {
   const known = new Set(
-    Object.values(SETTINGS).flatMap(({ name, variable, secret }) =>
-      secret ? [name, `${name}_FILE`] : [name, variable],
-    ),
+    Object.values(SETTINGS).flatMap(({ name, secret }) => (secret ? [name, `${name}_FILE`] : [name])),
   );
   // These are the variables of the commands and of Compose, and prefixes in templates.
   const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;

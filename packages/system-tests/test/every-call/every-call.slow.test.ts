@@ -1,6 +1,6 @@
 /**
  * Fuzzes the public functions with every kind of value, for 5 s locally, 10 s in CI and a minute in the nightly run. A
- * failure prints its seed; replay it with QUORATE_CALLS_SEED=N.
+ * failure prints its seed; replay it with TEST_CALLS_SEED=N.
  */
 import { test } from 'node:test';
 import { callEverything, summaryOf } from './run.js';
@@ -15,7 +15,7 @@ const OPTIONS = {
   // up most of the run time.
   ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
 };
-const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
+const SEED = Number(process.env['TEST_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 
 test(`every random API call that is accepted matches the reference model (seed ${SEED})`, async (t) => {
   const result = await callEverything({ seed: SEED, ...OPTIONS });

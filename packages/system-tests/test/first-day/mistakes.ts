@@ -181,7 +181,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
   },
   'the variable names are guessed': {
     typed: all(alone, after(`QUORATE_PEER_ADDR=10.0.0.#:2380 QUORATE_PEERS=${list('10.0.0.#:2379')}`)),
-    says: /QUORATE_PEERS lists members.*--join/,
+    says: /QUORATE_PEERS is not a setting/,
   },
 
   'etcd: the join addresses are peer ports': {

@@ -15,7 +15,7 @@ it('a three-member cluster recovers its data from a backup after losing every di
   const bucket = mkdtempSync(path.join(tmpdir(), 'quorate-bucket-'));
   const env = {
     ...STEADY_ENV,
-    QUORATE_EXPECT: '3',
+    QUORATE_BOOTSTRAP_EXPECT: '3',
     SERVICE_RAFT_LEADER: 'false',
     QUORATE_BACKUP_URL: pathToFileURL(bucket).href,
     QUORATE_BACKUP_KEY_FILE: 'none',

@@ -58,7 +58,7 @@ describe('copied data directories', () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
-    const places = ['--server-address', address, '--service-raft-addr', peerAddress, '--service-raft-store-dir', copy];
+    const places = ['--listen', address, '--peer-listen', peerAddress, '--data-dir', copy];
     const second = new ProcessMember({
       name: 'copy',
       address,

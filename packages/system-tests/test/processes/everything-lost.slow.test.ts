@@ -72,7 +72,7 @@ describe('recovery after losing every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     const tlsDir = path.join(root, 'tls');
     await quorate(['certificates', 'node1', 'node2', 'node3', '--client', 'anna', '--dir', tlsDir]);
     const security = { QUORATE_TLS_DIR: tlsDir, QUORATE_ROOT_CERTIFICATE: 'true' };
-    const founding = { QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
+    const founding = { QUORATE_BOOTSTRAP_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
     const env = { ...STEADY_ENV, ...security, ...founding, ...settingsFor('three') };
     const cluster = await ProcessCluster.create({ size: 3, command: shortLivedCommand, env });
     t.after(() => cluster.stop());

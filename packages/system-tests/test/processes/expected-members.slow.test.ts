@@ -5,9 +5,9 @@ import type { ProcessCluster } from '@quorate/testkit';
 import { ProcessCluster as Cluster, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, shortLivedCommand } from './support.js';
 
-const SETTINGS = { ...STEADY_ENV, QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
+const SETTINGS = { ...STEADY_ENV, QUORATE_BOOTSTRAP_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
 
-describe('bootstrap with QUORATE_EXPECT=3', () => {
+describe('bootstrap with QUORATE_BOOTSTRAP_EXPECT=3', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await Cluster.create({ size: 3, command: shortLivedCommand, env: SETTINGS });

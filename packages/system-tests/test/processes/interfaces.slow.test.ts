@@ -80,9 +80,9 @@ describe('listen addresses', () => {
     const every = start('node1', httpPort, [...OWN_NETWORK, ...serveCommand()], {
       SERVER_ADDRESS: `:${httpPort}`,
       QUORATE_TRUSTED_NETWORK: 'true',
-      QUORATE_ADVERTISE_ADDRESS: `127.0.0.1:${httpPort}`,
+      QUORATE_ADVERTISE: `127.0.0.1:${httpPort}`,
       SERVICE_RAFT_ADDR: `:${peerPort}`,
-      QUORATE_RAFT_ADVERTISE_ADDRESS: `127.0.0.1:${peerPort}`,
+      QUORATE_PEER_ADVERTISE: `127.0.0.1:${peerPort}`,
       SERVICE_RAFT_LEADER: 'true',
       SERVICE_RAFT_NODE_ID: 'node1',
       SERVICE_RAFT_STORE_DIR: path.join(folder, 'node1'),

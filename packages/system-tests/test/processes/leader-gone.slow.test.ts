@@ -28,7 +28,7 @@ it('a killed leader triggers an early election, but a connection reset does not'
     const link = await Link.to(member.peerAddress);
     t.after(() => link.close());
     links.push(link);
-    const setting = `QUORATE_RAFT_ADVERTISE_ADDRESS=${link.endpoint}\n`;
+    const setting = `QUORATE_PEER_ADVERTISE=${link.endpoint}\n`;
     appendFileSync(path.join(cluster.folder, `${member.name}.env`), setting);
     member.start();
   }

@@ -132,7 +132,7 @@ it('a wiped member without join addresses does not bootstrap again while its old
     expectStatus(await first.call(put), 503);
     await first.kill('SIGTERM');
   }
-  first.start('--service-raft-join-addr', others.map(({ address }) => address).join(','));
+  first.start('--join', others.map(({ address }) => address).join(','));
   await cluster.waitReady();
   expectStatus(await first.call({ method: 'GET', path: '/key/a' }), 200);
 });

@@ -82,7 +82,7 @@ describe('recovery after losing two of three members', () => {
     const [program = '', bin = ''] = serveCommand();
     const place = ['--data-dir', folder, '--name', survivor.name, '--initial-advertise-peer-urls', peerUrl];
     await run(program, [bin, 'snapshot', 'restore', backup, ...place]);
-    await goesOn(startAgain(folder, '--service-raft-store-dir', folder));
+    await goesOn(startAgain(folder, '--data-dir', folder));
   });
 
   it('the surviving member can be forced to continue as a single-member cluster', async () => {

@@ -16,7 +16,7 @@ function configure(member: ProcessMember, lines: string): void {
 }
 
 it('[M9] members removed with "?rejoin=true" do not bootstrap a second cluster when they restart', async (t) => {
-  const env = { ...STEADY_ENV, QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
+  const env = { ...STEADY_ENV, QUORATE_BOOTSTRAP_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
   const cluster = await startCluster({ size: 2, env });
   t.after(() => cluster.stop());
   const [first, second] = cluster.members as [ProcessMember, ProcessMember];

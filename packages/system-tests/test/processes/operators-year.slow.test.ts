@@ -81,10 +81,7 @@ async function embeddedToServer(cluster: ExampleCluster, page: Page): Promise<vo
   expected.keys.set('colour', 'blue');
   const step = (at: number): string => page.commands('From an embedded store to a server', at);
   for (const at of [1, 2]) await cluster.paste(step(at));
-  for (const slip of [
-    'serve --env-file node1.env --service-raft-node-id node1',
-    'snapshot restore node1 --data-dir x',
-  ]) {
+  for (const slip of ['serve --env-file node1.env --name node1', 'snapshot restore node1 --data-dir x']) {
     assert.match(await cluster.run(`quorate ${slip}`, { mayFail: true }), /docs\/operating\/growing\.md/);
   }
   assert.match(await cluster.paste(step(3)), /^colour$/m);

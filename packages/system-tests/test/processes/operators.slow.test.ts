@@ -186,14 +186,14 @@ describe('monitoring and administration', () => {
     await change('QUORATE_QUOTA=50000');
     await assert.rejects(put('large', large), /database space exceeded/);
     await change(
-      `QUORATE_QUOTA_BYTES=9000000\nQUORATE_AUDIT_LOG=${inFolder('missing/audit')}`,
+      `QUORATE_QUOTA=9000000\nQUORATE_AUDIT_LOG=${inFolder('missing/audit')}`,
       /the settings are wrong.*QUORATE_AUDIT_LOG/,
     );
     const metrics = await http(leader, 'GET', '/metrics');
     assert.ok(metrics.includes('quota_backend_bytes 50000\n') && metrics.includes('settings_reload_failed 1\n'));
     const audit = `QUORATE_AUDIT_LOG=${inFolder('audit')}`;
     await change(
-      `QUORATE_QUOTA_BYTES=9000000\n${audit}\nSERVICE_VAL_MAX_LEN=300\nQUORATE_UI=off`,
+      `QUORATE_QUOTA=9000000\n${audit}\nSERVICE_VAL_MAX_LEN=300\nQUORATE_UI=off`,
       /need a restart.*QUORATE_UI/,
     );
     await waitUntil(() => put('large', large), 'the end of the alarm');

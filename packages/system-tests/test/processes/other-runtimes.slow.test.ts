@@ -53,7 +53,7 @@ it('quorate-etcd starts on Deno', { skip: skipWithout('deno') }, async (t) => {
 });
 
 it('the server refuses to run on Bun and explains why', { skip: skipWithout('bun') }, () => {
-  const { status, stderr } = spawnSync('bun', [...SERVE, '--service-debug=true', '--server-address=localhost:0'], {
+  const { status, stderr } = spawnSync('bun', [...SERVE, '--service-debug=true', '--listen=localhost:0'], {
     encoding: 'utf8',
   });
   assert.equal(status, 1);

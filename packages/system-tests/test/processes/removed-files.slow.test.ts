@@ -77,7 +77,7 @@ test('a member that exits because its data directory was deleted can rejoin afte
   });
 });
 
-for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
+for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_BOOTSTRAP_EXPECT: '3' }]) {
   test(`a cluster can be restored after all of its data directories are deleted (${JSON.stringify(env)})`, async (t) => {
     const cluster = await startCluster({ size: 3, env });
     t.after(() => cluster.stop());

@@ -41,7 +41,7 @@ for (const [system, flags] of Object.entries(SYSTEMS)) {
       SERVICE_RAFT_STORE_DIR: path.join(data, system),
     };
     const serve = (program: string, port = clientPort): NodeProcess =>
-      new NodeProcess(t, [...flags, program, 'serve', '--server-address', `127.0.0.1:${port}`], { env, cwd: data });
+      new NodeProcess(t, [...flags, program, 'serve', '--listen', `127.0.0.1:${port}`], { env, cwd: data });
     for (const [holding, refused] of [
       [OLD, PRESENT],
       [PRESENT, OLD],

@@ -1,4 +1,4 @@
-/** The variables that are named after the flags: alone, beside their older names, and as the defaults of the image. */
+/** The variables that are named after the flags: alone, beside their second names, and as the defaults of the image. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -16,15 +16,15 @@ const NAMES = [
   ['QUORATE_DATA_DIR', 'SERVICE_RAFT_STORE_DIR', 'dir'],
   ['QUORATE_LISTEN', 'SERVER_ADDRESS', ':1'],
   ['QUORATE_PEER_LISTEN', 'SERVICE_RAFT_ADDR', ':2'],
-  ['QUORATE_ADVERTISE', 'QUORATE_ADVERTISE_ADDRESS', 'outside:1'],
-  ['QUORATE_PEER_ADVERTISE', 'QUORATE_RAFT_ADVERTISE_ADDRESS', 'a:2'],
+  ['QUORATE_ADVERTISE', 'QUORATE_ADVERTISE', 'outside:1'],
+  ['QUORATE_PEER_ADVERTISE', 'QUORATE_PEER_ADVERTISE', 'a:2'],
   ['QUORATE_JOIN', 'SERVICE_RAFT_JOIN_ADDR', 'b:1,c:1'],
   ['QUORATE_BOOTSTRAP', 'SERVICE_RAFT_LEADER', 'false'],
-  ['QUORATE_BOOTSTRAP_EXPECT', 'QUORATE_EXPECT', '3'],
-  ['QUORATE_QUOTA', 'QUORATE_QUOTA_BYTES', '5MB'],
+  ['QUORATE_BOOTSTRAP_EXPECT', 'QUORATE_BOOTSTRAP_EXPECT', '3'],
+  ['QUORATE_QUOTA', 'QUORATE_QUOTA', '5MB'],
 ] as const;
 const PLAIN = Object.fromEntries(NAMES.map(([plain, , text]) => [plain, text]));
-const OLDER = Object.fromEntries(NAMES.map(([, older, text]) => [older, text]));
+const SECOND = Object.fromEntries(NAMES.map(([, second, text]) => [second, text]));
 
 type Given = Partial<ConfigSources> & { readonly file?: ConfigSources['env']; readonly live?: string };
 
@@ -41,62 +41,56 @@ function accepted(given: Given) {
   return result;
 }
 
-test('legacy and current variable names produce the same configuration without warnings', () => {
+test('both names of a setting produce the same configuration without warnings', () => {
   for (const source of ['env', 'file']) {
-    const older = accepted({ [source]: OLDER });
-    for (const variables of [PLAIN, { ...PLAIN, ...OLDER }]) {
+    const second = accepted({ [source]: SECOND });
+    for (const variables of [PLAIN, { ...PLAIN, ...SECOND }]) {
       const { config, entries, warnings } = accepted({ [source]: variables });
-      assert.deepEqual([config, configJson(entries), warnings], [older.config, configJson(older.entries), []]);
+      assert.deepEqual([config, configJson(entries), warnings], [second.config, configJson(second.entries), []]);
     }
     assert.equal(parseSettings(sourcesOf({ [source]: PLAIN }), ['raftStoreDir']).config.raftStoreDir, 'dir');
   }
 });
 
-test('a legacy variable overrides its newer equivalent when both come from the same source', () => {
-  for (const source of ['env', 'file']) {
-    const { config, warnings } = accepted({ [source]: { ...OLDER, QUORATE_NAME: 'production' } });
-    assert.equal(config.raftNodeId, 'a');
-    assert.match(warnings.join(), /SERVICE_RAFT_NODE_ID overrides QUORATE_NAME/);
+function errorsOf(given: Given): string {
+  const result = parseConfig(sourcesOf(given));
+  return result.ok ? '' : result.errors.join('\n');
+}
+
+test('two names with different values are refused, unless a flag gives the setting', () => {
+  const other = { QUORATE_NAME: 'production' };
+  for (const given of [
+    { env: { ...SECOND, ...other } },
+    { file: { ...SECOND, ...other } },
+    { env: other, file: SECOND },
+    { env: SECOND, file: other },
+    { env: { ...SECOND, QUORATE_SETTINGS_FILE: 'live' }, live: 'QUORATE_NAME=production' },
+  ]) {
+    assert.match(errorsOf(given), /^QUORATE_NAME \(.*\) and SERVICE_RAFT_NODE_ID \(.*\) are one setting, but differ/);
+    assert.equal(accepted({ ...given, flags: { raftNodeId: 'b' } }).config.raftNodeId, 'b');
   }
+  const { errors } = parseSettings(sourcesOf({ env: { QUORATE_DATA_DIR: 'other' }, file: SECOND }), ['raftStoreDir']);
+  assert.match(errors.join(), /are one setting/);
 });
 
-test('a legacy variable in the env file overrides its newer equivalent in the environment', () => {
-  const { config, warnings } = accepted({ file: OLDER, env: { QUORATE_QUOTA: '6MB' } });
-  assert.equal(config.quotaBytes, 5e6);
-  assert.deepEqual(warnings, ['QUORATE_QUOTA_BYTES (.env line 10) overrides QUORATE_QUOTA (environment)']);
-  const env = { ...OLDER, QUORATE_SETTINGS_FILE: 'live' };
-  assert.equal(accepted({ env, live: 'QUORATE_QUOTA=7MB' }).config.quotaBytes, 7e6);
+test('the settings file overrides the environment, and an empty value there restores the default', () => {
+  const env = { ...SECOND, QUORATE_SETTINGS_FILE: 'live' };
+  const { config } = accepted({ env, live: 'QUORATE_QUOTA=7MB' });
+  assert.equal(config.quotaBytes, 7e6);
   assert.equal(accepted({ env, live: 'QUORATE_QUOTA=' }).config.quotaBytes, undefined);
-  const forEtcd = withSettingsFile({ ...config, settingsFile: 'live' }, () => 'QUORATE_QUOTA=8MB');
+  const forEtcd = withSettingsFile(config, () => 'QUORATE_QUOTA=8MB');
   assert.equal(forEtcd.ok && forEtcd.config.quotaBytes, 8e6);
 });
 
-test('QUORATE_NAME and QUORATE_DATA_DIR in the environment do not override legacy variables in the env file', () => {
-  const env = { QUORATE_NAME: 'production', QUORATE_DATA_DIR: '/srv', QUORATE_JOIN: 'yes' };
-  const { config, warnings } = accepted({ env, file: OLDER, memberIn: (dir) => (dir === 'dir' ? 'a' : undefined) });
-  assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
-});
-
-test('QUORATE_DATA_DIR does not override the legacy data directory variable in the env file', () => {
-  const given = { env: { QUORATE_DATA_DIR: 'other' }, file: OLDER, memberIn: () => 'a' };
-  assert.equal(accepted(given).config.raftStoreDir, 'dir');
-});
-
-test('QUORATE_BOOTSTRAP is ignored with a warning when flags or legacy variables configure the cluster', () => {
-  const flags = { ...ALONE, raftAddress: 'a:2', raftJoinAddresses: 'b:1,c:1' };
+test('QUORATE_BOOTSTRAP is refused beside --join or SERVICE_RAFT_JOIN_ADDR', () => {
+  const [flags, env] = [{ ...ALONE, raftAddress: 'a:2' }, { QUORATE_BOOTSTRAP: 'true' }];
   for (const given of [
-    { flags },
-    { flags, file: { QUORATE_BOOTSTRAP: 'true' } },
-    { flags: { ...ALONE, raftAddress: 'a:2' }, file: { QUORATE_EXPECT: '1' } },
+    { flags: { ...flags, raftJoinAddresses: 'b:1' } },
+    { file: { SERVICE_RAFT_JOIN_ADDR: 'b:1' } },
   ]) {
-    for (const text of ['true', 'no']) {
-      const { config, warnings } = accepted({ ...given, env: { QUORATE_BOOTSTRAP: text } });
-      assert.equal(config.raftLeader, undefined);
-      assert.match(warnings.join(), /QUORATE_BOOTSTRAP is ignored/);
-    }
+    assert.match(errorsOf({ flags, env, ...given }), /QUORATE_BOOTSTRAP cannot be combined with --join/);
   }
-  const env = { ...PLAIN, QUORATE_BOOTSTRAP: 'true', QUORATE_BOOTSTRAP_EXPECT: '' };
-  assert.equal(accepted({ env }).config.raftLeader, true);
+  assert.equal(accepted({ flags, env: { ...env, QUORATE_JOIN: 'b:1' } }).config.raftLeader, true);
 });
 
 test("QUORATE_DATA_DIR is rejected if it would abandon existing data in the Docker image's default directory", () => {
@@ -114,16 +108,14 @@ test("QUORATE_DATA_DIR is rejected if it would abandon existing data in the Dock
   }
 });
 
-test('--print-config shows a setting under its new name only if that name was used to set it', () => {
-  assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
-  assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
+test('--print-config shows a setting under its QUORATE_ name', () => {
+  assert.match(configTable(accepted({ env: SECOND }).entries), /^QUORATE_DATA_DIR +dir /m);
 });
 
 test('a member refuses to start standalone when an unrecognized variable appears to list its peers', () => {
   for (const [serverAddress, env, ok] of [
     ['x:1', { ETCD_INITIAL_CLUSTER: 'e1=http://x:2380,e2=http://y:2380' }, true],
     ['x:1', { ETCD_INITIAL_CLUSTER: 'b=http://y:2380,a=http://x:2380' }, false],
-    ['x:1', { QUORATE_PEERS: 'x:2,z:2' }, false],
     ['x:1', { ETCD_PEERS: 'y:1, x:1' }, false],
     ['x:1', { ETCD_PEERS: 'a:2,b:2' }, false],
     [':1', { ETCD_PEERS: 'y:1,z:1' }, false],
@@ -134,10 +126,10 @@ test('a member refuses to start standalone when an unrecognized variable appears
   }
 });
 
-test("the Docker image's defaults can be overridden by legacy environment variables but not by an env file", () => {
-  const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
-  assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
-  const inFile = { file: OLDER, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };
+test("the Docker image's defaults can be overridden by second names in the environment but not by an env file", () => {
+  const { config, warnings } = accepted({ env: { ...IMAGE, ...SECOND } });
+  assert.deepEqual([config, warnings], [accepted({ env: SECOND }).config, []]);
+  const inFile = { file: SECOND, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };
   assert.equal(accepted({ ...inFile, env: IMAGE }).config.raftStoreDir, '/data/member');
   assert.equal(accepted({ ...inFile, env: { ...IMAGE, SERVICE_RAFT_STORE_DIR: '' } }).config.raftStoreDir, 'dir');
 });

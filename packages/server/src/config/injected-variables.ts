@@ -1,0 +1,24 @@
+/**
+ * Recognizes the variables that Kubernetes sets for each Service, and Docker for each link. They begin with the name of
+ * the Service or the link, so those of `quorate` or `quorate-eu` look like settings.
+ */
+
+const ADDRESS = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z_]+)?$/;
+
+/** Returns the environment without those variables. */
+export function withoutInjected(
+  env: Readonly<Record<string, string | undefined>>,
+): Readonly<Record<string, string | undefined>> {
+  return Object.fromEntries(Object.entries(env).filter(([name, text = '']) => !isInjected(name, text)));
+}
+
+function isInjected(name: string, text: string): boolean {
+  if (!name.startsWith('QUORATE_')) return false;
+  // A user who guesses QUORATE_PORT gives a number, and must learn that it is no setting.
+  if (name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(text)) return true;
+
+  // A link sets ALIAS_NAME=/container/alias, and copies each variable of the other container to ALIAS_ENV_*.
+  const alias = /^\/[^/]+\/([^/]+)$/.exec(text)?.[1];
+  if (alias !== undefined && name === `${alias.toUpperCase().replaceAll('-', '_')}_NAME`) return true;
+  return name.includes('_ENV_') || ADDRESS.test(name);
+}
