@@ -1,6 +1,7 @@
 /** Generates and compiles the sources. Only checkTypes() looks at their types. */
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { forgetInstall } from './install.mjs';
 import { filesIn, jsonOf, node, STATE, stampOf, step, versionOf } from './step.mjs';
 
 export const TSC = 'node_modules/typescript/bin/tsc';
@@ -24,7 +25,7 @@ function sourcesIn(folders) {
 export async function runnable(source) {
   const file = outputOf(source).replace(/js$/, 'mjs');
   const { build } = await import('rolldown').catch(() => {
-    for (const name of ['rolldown', '@rolldown']) rmSync(`node_modules/${name}`, { recursive: true, force: true });
+    forgetInstall();
     console.error(
       'failed\nThe bundler does not load, probably because it is damaged. Repeat the command to reinstall it.',
     );

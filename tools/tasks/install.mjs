@@ -1,12 +1,10 @@
 /** Installs the dependencies that a command needs, in the versions of the lockfile. */
-import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { npm } from './npm.mjs';
 import { hashOf, jsonOf, step, textOf } from './step.mjs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
-/** That list from before an install that has not finished. */
-const EARLIER = 'node_modules/.earlier-package-lock.json';
 /** The installed groups. The record lies in node_modules, so that deleting that folder always repairs a clone. */
 const RECORD = 'node_modules/.installed-groups';
 
@@ -20,34 +18,10 @@ const GROUPS = {
 
 /**
  * @param {string} lockfile
- * @returns {Record<string, { version?: string, optional?: boolean, os?: string[], cpu?: string[],
- *   optionalDependencies?: object }>}
+ * @returns {Record<string, { version?: string, optional?: boolean }>}
  */
 function packagesIn(lockfile) {
   return jsonOf(lockfile).packages ?? {};
-}
-
-/**
- * Returns the packages that npm lists, but that are missing or lack their native part for this machine. Such a part is
- * an optional dependency, which npm leaves out in silence if its download fails or it needs a newer Node.js.
- * @param {string} folder
- */
-function damagedIn(folder) {
-  const [locked, installed] = [packagesIn(`${folder}/package-lock.json`), packagesIn(`${folder}/${INSTALLED}`)];
-  const exists = (/** @type {string} */ name) => existsSync(`${folder}/${name}/package.json`);
-  const isForThisMachine = (/** @type {string} */ name) =>
-    locked[name]?.os?.includes(process.platform) && locked[name].cpu?.includes(process.arch);
-
-  return Object.keys(installed).filter((name) => {
-    const optional = Object.keys(installed[name]?.optionalDependencies ?? {}).map((part) => `node_modules/${part}`);
-    const parts = optional.filter(isForThisMachine);
-    return name.includes('node_modules/') && (!exists(name) || (parts.length > 0 && !parts.some(exists)));
-  });
-}
-
-/** @param {string} folder */
-function isIntact(folder) {
-  return Object.keys(packagesIn(`${folder}/${INSTALLED}`)).length > 0 && damagedIn(folder).length === 0;
 }
 
 /**
@@ -71,31 +45,26 @@ function installedGroups() {
   return state === stateOf() ? groups : [];
 }
 
-/** Removes the packages that an interrupted install may have half unpacked, because npm would take them as complete. */
-function removeUnfinished() {
-  const earlier = packagesIn(EARLIER);
-  for (const [folder, { version }] of Object.entries(packagesIn('package-lock.json'))) {
-    if (!folder.includes('node_modules/') || earlier[folder]?.version === version) continue;
-    rmSync(folder, { recursive: true, force: true });
-  }
+/** Makes the next command install everything afresh. */
+export function forgetInstall() {
+  rmSync(INSTALLED, { force: true });
 }
 
 /** @param {keyof typeof GROUPS} group */
 export async function install(group) {
-  const isNeeded = () => !isIntact('.') || !(installedGroups().includes(group) || isComplete('.'));
+  const isNeeded = () => !(installedGroups().includes(group) || isComplete('.'));
 
   await step(`installing ${GROUPS[group]}`, isNeeded, async () => {
+    const earlier = installedGroups();
     // Every other group includes the bundler's.
-    const groups = new Set([...installedGroups(), group, 'bundler']);
-    for (const folder of damagedIn('.')) rmSync(folder, { recursive: true, force: true });
-    if (existsSync(INSTALLED)) renameSync(INSTALLED, EARLIER);
-    else if (existsSync(EARLIER)) removeUnfinished();
+    const groups = new Set([...earlier, group, 'bundler']);
+    // An install that fails or is interrupted may leave half a package, which only `npm ci` would replace.
+    forgetInstall();
 
-    // `npm ci` would delete node_modules under a running cluster.
-    const command = existsSync(EARLIER) ? ['install', '--no-save'] : ['ci'];
+    // `npm ci` would delete node_modules under a running cluster, so it does not add a group to a finished install.
+    const command = earlier.length > 0 ? ['install', '--no-save'] : ['ci'];
     const workspaces = group === 'slow-tests' ? [] : [...groups].map((name) => `--workspace=tools/installs/${name}`);
-    await npm('.', [...command, ...workspaces], () => isIntact('.'));
-    rmSync(EARLIER, { force: true });
+    await npm('.', [...command, ...workspaces], () => existsSync(INSTALLED));
     writeFileSync(RECORD, [stateOf(), ...groups].join('\n'));
   });
 }
@@ -114,7 +83,7 @@ export function requirePackageTools() {
  * @param {string} what
  */
 export async function installApart(folder, what) {
-  const isInstalled = () => isIntact(folder) && isComplete(folder);
+  const isInstalled = () => isComplete(folder);
   await step(
     `installing ${what}`,
     () => !isInstalled(),

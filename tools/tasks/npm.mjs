@@ -1,4 +1,4 @@
-/** Runs npm for an install, whatever the user's settings are, and explains a failure. */
+/** Runs npm for an install, whatever the user's settings are. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
@@ -7,31 +7,15 @@ const FLAGS = [
   '--ignore-scripts --no-fund --no-audit',
   // A library of the tests asks for Node.js 22, although it works on 20.
   '--no-engine-strict',
-  // Only this level names a failed download, while npm waits to repeat it, and if npm 10 then exits with 0.
-  '--loglevel=http --no-color',
+  '--loglevel=error',
 ].flatMap((words) => words.split(' '));
 const IS_WINDOWS = process.platform === 'win32';
 const SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP']);
 /** Milliseconds that an interrupted npm may take. It first finishes its downloads, which can hang. */
 const STOP_MS_MAX = 10_000;
-const FAILED_DOWNLOAD = /attempt \d+ failed with (\w+)/;
-
-/** @type {readonly (readonly [RegExp, string])[]} */
-const CAUSES = [
-  [/spawn npm/, 'npm is not on the PATH'],
-  [/killed by SIG/, 'npm was killed, as happens when memory runs out'],
-  [/\b(?:ENOSPC|EDQUOT)\b/, 'the disk is full'],
-  [/\b(?:EACCES|EPERM|EROFS)\b/, "this user may not write to the clone or to npm's cache"],
-  [/code ENOTEMPTY/, 'a killed npm has left files in node_modules, which you can delete'],
-  [/code (?:EUSAGE|EJSONPARSE)/, 'package.json and package-lock.json are damaged or do not match'],
-  [/(?:code E|GET )40[13]\b/, 'the registry refuses your login'],
-  [/code (?:E404|ETARGET|EINTEGRITY)|GET 404\b/, 'the registry lacks a package of the lockfile'],
-  [/_CERT|CERT_|_LEAF_/, "npm does not trust the registry's certificate"],
-  [/failed with|error network|ENOTCACHED/, 'npm cannot download from the registry of `npm config get registry`'],
-];
 
 /**
- * Ends this process with an explanation, unless npm succeeds and `isInstalled` confirms it.
+ * Ends this process unless npm succeeds and `isInstalled` confirms it: npm 10 may exit with 0 after a failed download.
  * @param {string} folder
  * @param {string[]} words
  * @param {() => boolean} isInstalled
@@ -51,30 +35,21 @@ export async function npm(folder, words, isInstalled) {
 
   // `npm start` passes this line of an .npmrc on as a variable, which npm refuses in that form.
   const env = { ...process.env, npm_config_allow_scripts: undefined };
+  /** @type {import('node:child_process').SpawnOptions} */
+  const options = { cwd: folder, env, stdio: ['ignore', 'ignore', 'inherit'] };
   // npm is a batch file on Windows, which only a shell can start.
   const child = IS_WINDOWS
-    ? spawn(['npm', ...words, ...FLAGS].join(' '), { cwd: folder, env, shell: true })
-    : spawn('npm', [...words, ...FLAGS], { cwd: folder, env });
-
-  let output = '';
-  const collect = (/** @type {unknown} */ text) => {
-    const failure = FAILED_DOWNLOAD.test(output) ? null : FAILED_DOWNLOAD.exec(String(text));
-    if (failure !== null) process.stderr.write(`a download has failed (${failure[1]}), and npm tries again ... `);
-    output += String(text);
-  };
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', collect);
+    ? spawn(['npm', ...words, ...FLAGS].join(' '), { ...options, shell: true })
+    : spawn('npm', [...words, ...FLAGS], options);
   const progress = setInterval(() => process.stderr.isTTY && process.stderr.write('. '), 2_000);
 
-  const [status, killer] = await once(child, 'close').catch((error) => [collect(error)]);
+  const [status, killer] = await once(child, 'close').catch((error) => [error.message]);
   if (isInterrupted) process.exit(130);
-  if (killer) collect(`npm was killed by ${killer}\n`);
   for (const signal of SIGNALS) process.off(signal, interrupt);
   clearInterval(progress);
   if (status === 0 && isInstalled()) return;
 
-  const [, cause = 'a setting in `npm config list` keeps npm from installing every package'] =
-    CAUSES.find(([pattern]) => pattern.test(output)) ?? [];
-  console.error(`failed\n${output.replaceAll(/^npm (?:http|warn) .*\n/gm, '')}`);
-  console.error(`The install has failed, probably because ${cause}. Fix that, and repeat the command.`);
+  const advice = 'fix the cause, and repeat the command. If that fails too, delete node_modules first';
+  console.error(`failed\nnpm has not installed every package (exit: ${killer ?? status}): ${advice}.`);
   process.exit(1);
 }

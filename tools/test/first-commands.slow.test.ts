@@ -87,8 +87,10 @@ test('a fresh clone keeps a member working while the tests install their librari
   await waitUntil(async () => (await fetch(`http://localhost:${port}/readyz`)).ok);
 
   edit(PAGE_SOURCE, (text) => text.replace('<title>', '<title>Edited '));
+  writeFileSync(at('node_modules/pino/in-use'), '');
   assert.match(await task('test', 'three-calls'), /^installing the quick tests'.* 0 failed/s);
   assert.equal(existsSync(at('node_modules/playwright-core')), false);
+  assert.ok(existsSync(at('node_modules/pino/in-use')));
 
   // Another member starts with the new programs, and a later build replaces those too.
   assert.equal(await task('build-programs'), '');
@@ -153,9 +155,8 @@ test('a fresh clone repairs an interrupted install, and follows a changed lockfi
   );
   assert.ok(existsSync(at(HALF_UNPACKED)));
 
-  writeFileSync(at('node_modules/commander/in-use'), '');
   assert.match(await task('generate'), /^installing/);
-  assert.deepEqual([existsSync(at(HALF_UNPACKED)), existsSync(at('node_modules/commander/in-use'))], [false, true]);
+  assert.equal(existsSync(at(HALF_UNPACKED)), false);
 
   // An interrupted `npm ci` leaves no list of packages.
   rmSync(at('node_modules/.package-lock.json'));
@@ -185,15 +186,17 @@ function pathWithNpm(script: string): string {
   return `${folder}${path.delimiter}${process.env['PATH']}`;
 }
 
-test('a failed install names its cause, and is repeated by the next command', { skip }, async () => {
+test('a failed install shows the error of npm and what to do, and is repeated by the next command', {
+  skip,
+}, async () => {
   const [closed] = await freePorts(1);
   const failures = [
-    ['npm_config_registry', `http://127.0.0.1:${closed}/`, /because npm cannot download from the registry/],
-    ['PATH', at('nowhere'), /because npm is not on the PATH/],
-    ['PATH', pathWithNpm('echo npm error code ENOSPC >&2; exit 1'), /because the disk is full/],
-    ['PATH', pathWithNpm('kill -9 $$'), /because npm was killed/],
+    ['npm_config_registry', `http://127.0.0.1:${closed}/`, /npm error/],
+    ['PATH', at('nowhere'), /spawn npm ENOENT/],
+    ['PATH', pathWithNpm('echo npm error code ENOSPC >&2; exit 1'), /ENOSPC/],
+    ['PATH', pathWithNpm('kill -9 $$'), /SIGKILL/],
     // npm 10 exits with 0 if it cannot reach the registry.
-    ['PATH', pathWithNpm('mkdir -p node_modules/rolldown'), /The install has failed, probably because/],
+    ['PATH', pathWithNpm('mkdir -p node_modules/rolldown'), /exit: 0/],
   ] as const;
 
   rmSync(at('node_modules'), { recursive: true });
@@ -201,6 +204,7 @@ test('a failed install names its cause, and is repeated by the next command', { 
     const { code, text } = taskWith(name, value);
     assert.equal(code, 1, text);
     assert.match(text, expected);
+    assert.match(text, /^npm has not installed every package .*repeat the command.*\n$/m);
   }
   assert.match(await task('generate'), /^installing/);
   assert.equal(await task('generate'), '');
@@ -219,27 +223,19 @@ test('the lock of an interrupted install lasts until its npm has ended', { skip 
   assert.match(await task('generate'), /^installing/);
 });
 
-test("a clone repairs what its records list but its disk lacks, whatever the user's .npmrc says", {
+test("a clone repairs a damaged bundler and lost outputs, whatever the user's .npmrc says", {
   skip,
 }, async () => {
   writeFileSync(at('.npmrc'), 'allow-scripts=esbuild\nengine-strict=true\nomit=optional\npackage-lock=false\n');
   const nativePart = readdirSync(at('node_modules/@rolldown')).find((name) => name.startsWith('binding-'));
   rmSync(at(`node_modules/@rolldown/${nativePart}`), { recursive: true });
+  assert.match((await node('tools/tasks/main.mjs', 'start')).text, /The bundler does not load.*Repeat the command/);
   const { stderr } = await promisify(execFile)('npm', ['run', 'generate'], { cwd, env });
   assert.match(stderr, /^installing/m);
   assert.ok(existsSync(at(`node_modules/@rolldown/${nativePart}`)));
   rmSync(at('.npmrc'));
 
-  // The other packages stay, because a running member may load them.
-  writeFileSync(at('node_modules/pino/in-use'), '');
-  rmSync(at('node_modules/commander/package.json'));
   await task('build-programs');
-  assert.ok(existsSync(at('node_modules/commander/package.json')) && existsSync(at('node_modules/pino/in-use')));
-
-  writeFileSync(at('node_modules/rolldown/dist/index.mjs'), 'cut sho');
-  assert.match((await node('tools/tasks/main.mjs', 'start')).text, /The bundler does not load/);
-  assert.match(await task('generate'), /^installing/);
-
   const chunk = readFileSync(at('.build/programs.files'), 'utf8')
     .split('\n')
     .find((name) => !name.startsWith('quorate'));
