@@ -6,7 +6,6 @@ import { Command, CommanderError, InvalidArgumentError, Option } from 'commander
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
 import { addTop } from './cluster/top-program.js';
-import { isText } from './common/argument-bytes.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
 import { addExamples, type ClientFlags, clientCommand, contextOf } from './connection/client-command.js';
@@ -23,18 +22,6 @@ import { addServe } from './serve/serve-program.js';
 import { addUi } from './serve/ui-program.js';
 import { addUndo } from './undo/undo-program.js';
 import { addUsers } from './users/users-program.js';
-
-/** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
-const BINARY_ARGUMENT_COMMANDS: ReadonlySet<string> = new Set([
-  'put',
-  'get',
-  'del',
-  'ls',
-  'watch',
-  'history',
-  'export',
-  'undo',
-]);
 
 const EXIT_CODES = `
 Exit codes: 0 success; 1 the operation failed; 2 invalid arguments or configuration; 3 not found;
@@ -108,9 +95,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
     );
 
   allowEndpointBeforeCommand(program);
-  program.hook('preAction', (_program, command) => {
-    if (!BINARY_ARGUMENT_COMMANDS.has(command.name())) requireText(command);
-  });
+  program.hook('preAction', (_program, command) => requireText(command));
   addOfflineHook(program, io);
   fallBackToDev(program, io);
   addLoginHook(program, io);
@@ -313,13 +298,16 @@ async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
 }
 
 /**
- * Rejects arguments that are not valid UTF-8. Decoding replaces the invalid bytes, so the command could act on the
- * wrong file or member.
+ * Rejects arguments that are not valid UTF-8. Node.js replaces the invalid bytes with U+FFFD, so the command could act
+ * on the wrong key, file or member. The error omits the argument, which may be a password.
  */
 function requireText(command: Command): void {
   const given = [...command.args, ...Object.values(command.opts())].flat();
-  const foreign = given.find((value) => typeof value === 'string' && !isText(value));
-  if (foreign !== undefined) throw new CliFailure(EXIT.usage, `${JSON.stringify(foreign)} is not UTF-8`);
+  if (!given.some((value) => typeof value === 'string' && value.includes('\ufffd'))) return;
+  throw new CliFailure(
+    EXIT.usage,
+    'an argument is not UTF-8: pass a binary value on standard input, and a binary key to `quorate import`',
+  );
 }
 
 const members = () => import('./cluster/members.js');

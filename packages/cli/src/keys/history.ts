@@ -1,5 +1,4 @@
 /** `quorate history`: prints a key's retained changes, each with its time and its user. */
-import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
 import { formatLocalTime } from '../common/time-option.js';
 import type { CommandContext } from '../connection/client-command.js';
@@ -17,7 +16,7 @@ interface HistoryResponse {
 
 export async function history(context: CommandContext, key: string): Promise<void> {
   if (key === '') throw new CliFailure(EXIT.usage, 'the key is empty');
-  const segment = [...bytesOfArgument(key)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
+  const segment = [...Buffer.from(key)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
   const body = await requestOrThrow(context, { method: 'GET', path: `/key/${segment}?history=true` });
   const { changes } = JSON.parse(body) as HistoryResponse;
   const rows = changes.map(({ revision, change, version, user, dateMs }) => [

@@ -6,7 +6,6 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@quorate/api/common';
 import { SERVICES } from '@quorate/proto';
-import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import type { CommandContext } from '../connection/client-command.js';
 import { singleCall } from '../connection/single-call.js';
@@ -26,7 +25,7 @@ export async function put(
   createOnly: boolean,
 ): Promise<void> {
   const keyBytes = keyOf(key);
-  const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
+  const bytes = typeof value === 'string' ? Buffer.from(value) : value;
 
   // One transaction writes the key and tells whether the key existed.
   const change = { requestPut: { key: keyBytes, value: bytes } };
@@ -82,7 +81,7 @@ export function jsonField(name: string, bytes: Buffer): Readonly<Record<string, 
 
 function keyOf(argument: string): Buffer {
   if (argument === '') throw new CliFailure(EXIT.usage, 'the key is empty');
-  return bytesOfArgument(argument);
+  return Buffer.from(argument);
 }
 
 function notFound(): CliFailure {

@@ -5,7 +5,6 @@ import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';
-import { bytesOfArgument } from '../common/argument-bytes.js';
 import { FAILED_EXPORT_LINE } from '../common/failed-export.js';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
@@ -24,7 +23,7 @@ async function selectionOf(
   prefix: string,
   options: ListOptions,
 ): Promise<{ prefix: Buffer; revision: number }> {
-  return { prefix: bytesOfArgument(prefix), revision: (await resolveRevision(contextOf(io, options), options)) ?? 0 };
+  return { prefix: Buffer.from(prefix), revision: (await resolveRevision(contextOf(io, options), options)) ?? 0 };
 }
 
 /** Prints the names of all keys with the prefix. */
@@ -58,7 +57,7 @@ export interface WatchCommandOptions extends ClientFlags {
 
 /** Prints changes until the program is stopped, or standard output is closed. */
 export async function watch(io: CliIo, name: string, options: WatchCommandOptions): Promise<void> {
-  const key = bytesOfArgument(name);
+  const key = Buffer.from(name);
   const start = options.revision === undefined ? {} : { startRevision: options.revision };
   await withStore(io, options, async (store) => {
     const changes = options.prefix === true ? store.watch({ prefix: key, ...start }) : store.watch({ key, ...start });

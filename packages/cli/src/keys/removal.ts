@@ -1,6 +1,5 @@
 /** `quorate del --prefix` and `quorate compact`: the two steps that free space in a store. */
 import { pluralize } from '@quorate/common/plural';
-import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import { type ClientFlags, contextOf } from '../connection/client-command.js';
@@ -12,7 +11,7 @@ import type { PointInTimeOptions } from './past-options.js';
 export async function deletePrefix(io: CliIo, argument: string, options: ClientFlags): Promise<void> {
   // A variable that a script forgot to set must not empty the store.
   if (argument === '') throw new CliFailure(EXIT.usage, 'the prefix is empty, which would delete every key');
-  const prefix = bytesOfArgument(argument);
+  const prefix = Buffer.from(argument);
   const { deleted, revision } = await withStore(io, options, (store) => store.kv.deleteRange({ prefix }));
   if (deleted === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
   const text = `deleted ${pluralize(deleted, 'key')}, which last existed at revision ${revision - 1}\n`;

@@ -5,7 +5,6 @@ import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
 import type { ServeModules } from '@quorate/server/running';
-import { programArguments } from '../common/argument-bytes.js';
 import { type CliIo, EXIT } from '../common/io.js';
 import { withStatusLine } from '../common/status-line.js';
 import { loadMemberModules } from './open-member.js';
@@ -56,7 +55,7 @@ export async function runProgram(
     ? withStatusLine(plain, { columns: () => process.stderr.columns, hasOutput: isatty(1) })
     : plain;
 
-  const exitCode = await command(programArguments(), io, loadMemberModules);
+  const exitCode = await command(process.argv.slice(2), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
   stdout.write('', () => {
     const failure = (output.signal.reason as Error | undefined) ?? stdout.errored;

@@ -1,16 +1,38 @@
 /** Shows a plan: one line for each key, safe for a terminal. */
 import { isUtf8 } from 'node:buffer';
 import { printable } from '@quorate/server/common';
-import { textOfBytes } from '../common/argument-bytes.js';
 import { jsonField } from '../keys/keys.js';
 import { SHOWN_BYTES, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** Matches the part of a value that is displayed. SHOWN_BYTES is large enough for more characters than these. */
 const VALUE_START = /^.{0,32}/su;
+const SEQUENCE_BYTES_MAX = 4;
+const ESCAPE_BASE = 0xdc00;
 
 /** Bytes that are not UTF-8 appear as `\xff`. */
 export function keyText(key: Buffer): string {
   return escaped(isUtf8(key) ? key.toString() : textOfBytes(key));
+}
+
+/** Decodes UTF-8, and maps each invalid byte to a lone surrogate, which never occurs in valid text. */
+function textOfBytes(bytes: Buffer): string {
+  let text = '';
+  let at = 0;
+  while (at < bytes.length) {
+    const length = sequenceLength(bytes, at);
+    text +=
+      length === 0 ? String.fromCharCode(ESCAPE_BASE + (bytes[at] as number)) : bytes.toString('utf8', at, at + length);
+    at += Math.max(1, length);
+  }
+  return text;
+}
+
+/** Returns the byte length of the UTF-8 character at `at`, or 0 if no valid character starts there. */
+function sequenceLength(bytes: Buffer, at: number): number {
+  for (let length = 1; length <= SEQUENCE_BYTES_MAX && at + length <= bytes.length; length += 1) {
+    if (isUtf8(bytes.subarray(at, at + length))) return length;
+  }
+  return 0;
 }
 
 function escaped(text: string): string {

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientStore, op, StoreError } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
-import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
@@ -67,7 +66,7 @@ interface Comparison {
 
 export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
   const context = contextOf(io, options);
-  const prefix = bytesOfArgument(options.prefix);
+  const prefix = Buffer.from(options.prefix);
   // The file is read before the command connects, because a long load blocks the event loop.
   const { from } = options;
   const file =

@@ -1,6 +1,5 @@
 /** Tests `quorate put`, `get` and `del`: raw bytes, exit codes, and failover to the next endpoint. */
 import assert from 'node:assert/strict';
-import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, request as httpRequest } from 'node:http';
@@ -15,8 +14,6 @@ import { quorate as plainQuorate, startHangUpServer, unusedAddress } from '@quor
 import { Link } from '@quorate/testkit/servers/link';
 import { Mode, testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
-import * as fc from 'fast-check';
-import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-bytes.js';
 
 const execute = promisify(execFile);
 
@@ -82,34 +79,11 @@ testModes('put distinguishes a missing value from an empty one', async (t, { quo
 });
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
-const LINUX = process.platform === 'linux' ? false : 'only Linux shows a program its arguments as bytes';
-
-testModes(
-  'non-UTF-8 key and value arguments are stored byte for byte',
-  async (t, { env, quorate, runEtcd }) => {
-    const { member, address } = await runEtcd(t);
-    // Use a shell to produce the raw bytes, because Node.js can pass only text as arguments.
-    const script = `exec "$0" "$@" "$(printf 'k\\377')" "$(printf '\\376\\200\\303\\244b')"`;
-    const { stdout } = await execute('sh', ['-c', script, process.execPath, BIN, 'put', '-e', address], { env });
-    assert.equal(stdout, 'created\n');
-    const found = await member.kv.get(Buffer.from([0x6b, 0xff]));
-    assert.deepEqual(found?.value, Buffer.from([0xfe, 0x80, 0xc3, 0xa4, 0x62]));
-    assert.match((await quorate(['history', 'k\udcff', '-e', address])).out, /put/);
-    const name = execute('sh', ['-c', script, process.execPath, BIN, 'member', 'add', '-e', address]);
-    await assert.rejects(name, { code: 2, stderr: /is not UTF-8\n$/ });
-  },
-  { skip: LINUX },
-);
-
-test('encoding and decoding a command-line argument preserves arbitrary bytes', () => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
-      const argument = textOfBytes(Buffer.from(bytes));
-      assert.deepEqual(bytesOfArgument(argument), Buffer.from(bytes));
-      assert.equal(isText(argument), isUtf8(bytes));
-    }),
-  );
-  assert.throws(() => bytesOfArgument('k\udfff'), /this system does not support in command-line arguments/);
+test('an argument that is not UTF-8 is refused', async () => {
+  // Use a shell to produce the raw bytes, because Node.js can pass only text as arguments.
+  const script = `exec "$0" "$@" "$(printf 'k\\377')" value`;
+  const put = execute('sh', ['-c', script, process.execPath, BIN, 'put', '-e', await unusedAddress()]);
+  await assert.rejects(put, { code: 2, stderr: /an argument is not UTF-8: .*quorate import/ });
 });
 
 testModes('get passes the requested consistency level to the server', async (t, { quorate, runEtcd }) => {

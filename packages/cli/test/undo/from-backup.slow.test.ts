@@ -58,7 +58,11 @@ test("undo reads from the cluster's backup when the history has been compacted",
   const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
-  for (const key of ['a/1', 'a/\udcff', 'b']) await run({}, 'put', key, 'old');
+  for (const key of ['a/1', 'b']) await run({}, 'put', key, 'old');
+  await fetch(`http://${address}/v3/kv/put`, {
+    method: 'POST',
+    body: JSON.stringify({ key: btoa('a/\xff'), value: btoa('old') }),
+  });
   const before = (await run({}, 'export', 'a/')).out;
   const bucket = fileURLToPath(backup['QUORATE_BACKUP_URL'] ?? '');
   const at = (suffix: string): Record<string, string> => ({

@@ -164,9 +164,9 @@ test('undo restores binary keys and large values intact and escapes them in outp
   const revision = await fill(store, { 'a/y': 'y'.repeat(1_400_000) });
   const before = await contents(store);
   await store.kv.deleteRange({ prefix: 'a/' });
-  const [first, summary] = (await undo(revision, ['--dry-run', '--json'], {}, 'a/\udcff')).out.split('\n');
+  const [first, summary] = (await undo(revision, ['--dry-run', '--json'])).out.split('\n').slice(2);
   assert.equal(first, '{"kind":"create","keyBase64":"YS//G1sySg==","valueBase64":"/go="}');
-  assert.match(summary ?? '', /"source":"history".*"create":1,.*"written":0/);
+  assert.match(summary ?? '', /"source":"history".*"create":3,.*"written":0/);
   assert.match((await undo(revision, ['--yes'])).out, /^\+ a\/\\xff\\x1b\[2J {2}"\\xfe\\n"$/m);
   assert.deepEqual(await contents(store), before);
 });
