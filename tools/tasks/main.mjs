@@ -110,7 +110,7 @@ const TASKS = {
   },
 };
 
-// The bundler needs these versions. The package that it builds also runs on 22.2.
+// The bundler needs these versions.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
   console.error(

@@ -39,4 +39,3 @@ export {
   shouldTryOtherMember,
 } from './store/retries.js';
 export { hasStoppedByItself, isReopened, KEPT_STORE } from './store/stops.js';
-export { setAsyncLocalStorage } from './store/transaction-scope.js';

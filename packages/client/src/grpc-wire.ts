@@ -3,10 +3,8 @@
  * them.
  */
 
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
-import { setAsyncLocalStorage } from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
 import { socketPathOf } from './arguments/endpoints.js';
@@ -50,7 +48,6 @@ export class GrpcWire implements Wire {
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {
-    setAsyncLocalStorage(AsyncLocalStorage);
     this.leases = new LeaseKeeper(systemClock, {
       ...leaseCallsOf(this),
       keepAliveOnce: (id, call) => this.#renewals.renewOnce(id, call),

@@ -9,8 +9,8 @@ const JUMP_MS_MIN = 1_000;
 const wallMs = Date.now.bind(Date);
 
 /**
- * Milliseconds since the machine started, including suspended time. NaN in a browser, on Node.js 22.2, or if a sandbox
- * forbids the call.
+ * Milliseconds since the machine started, including suspended time. NaN in a browser, or if a sandbox forbids the
+ * call.
  */
 export function machineUptimeMs(): number {
   try {

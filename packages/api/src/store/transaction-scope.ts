@@ -5,7 +5,6 @@
  * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only
  * while such a function runs.
  */
-import type * as AsyncHooks from 'node:async_hooks';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Backend, DeleteResult, TxnResult } from './backend.js';
 
@@ -23,18 +22,10 @@ interface Scope {
   observer: Observer | undefined;
 }
 
-let scopes: AsyncHooks.AsyncLocalStorage<Scope | undefined> | undefined;
+/** Undefined in a browser, where this file runs too. */
+const hooks = globalThis.process?.getBuiltinModule?.('node:async_hooks');
+const scopes = hooks && new hooks.AsyncLocalStorage<Scope | undefined>();
 let openScopes = 0;
-
-/**
- * This file also runs in browsers, and Node.js 22.2 lacks getBuiltinModule(). So the backends for Node.js hand the
- * class in.
- */
-export function setAsyncLocalStorage(Storage: typeof AsyncHooks.AsyncLocalStorage | undefined): void {
-  scopes ??= Storage && new Storage();
-}
-
-setAsyncLocalStorage(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
 
 /**
  * Returns the scope of the innermost running transaction. Skipping finished scopes keeps a loop of transactions from

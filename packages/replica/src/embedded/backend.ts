@@ -1,6 +1,5 @@
 /** Implements the Backend of @quorate/api on top of a member's door. */
 
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import {
   type Backend,
@@ -24,7 +23,6 @@ import {
   type WatchSettings,
 } from '@quorate/api';
 import { tagAsDeduplicated } from '@quorate/api/common';
-import { setAsyncLocalStorage } from '@quorate/api/internal';
 import { type Result, resultsMaxOf } from '@quorate/core';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
@@ -108,7 +106,6 @@ export class MemberBackend implements Backend {
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
-    setAsyncLocalStorage(AsyncLocalStorage);
 
     this.clock = clock;
     this.name = name;

@@ -1,15 +1,15 @@
 /** Checks the Node.js version. This file has no imports, so that it still loads on unsupported versions. */
 
 /** Supported Node.js versions as a semver range. Must match `engines` in every package.json. */
-export const NODE_VERSIONS = '^20.19 || >=22.2';
+export const NODE_VERSIONS = '^20.19 || >=22.12';
 
 /** Returns an error message, or undefined if the version is supported. */
 export function versionProblem(version: string): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number);
-  const isGood = major === 20 ? minor >= 19 : major === 22 ? minor >= 2 : major > 22;
+  const isGood = major === 20 ? minor >= 19 : major === 22 ? minor >= 12 : major > 22;
   return isGood
     ? undefined
-    : `Quorate requires Node.js 20.x (20.19 or later), or 22.2 or later; this is Node.js ${version}`;
+    : `Quorate requires Node.js 20.x (20.19 or later), or 22.12 or later; this is Node.js ${version}`;
 }
 
 /** Returns an error message if the runtime is Bun, which cannot run a server. `versions` is process.versions. */

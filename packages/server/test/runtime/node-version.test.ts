@@ -11,10 +11,10 @@ import { NODE_VERSIONS, serverProblem, versionProblem } from '../../src/runtime/
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 
 test('unsupported Node.js versions are rejected with an explanation', () => {
-  for (const good of ['20.19.0', '20.20.2', '22.2.0', '22.24.0', '23.0.0', '24.1.0', '26.0.0']) {
+  for (const good of ['20.19.0', '20.20.2', '22.12.0', '22.24.0', '23.0.0', '24.1.0', '26.0.0']) {
     assert.equal(versionProblem(good), undefined, good);
   }
-  for (const bad of ['18.20.8', '20.18.3', '21.7.3', '22.0.0', '22.1.0']) {
+  for (const bad of ['18.20.8', '20.18.3', '21.7.3', '22.0.0', '22.11.0']) {
     assert.match(versionProblem(bad) ?? '', new RegExp(`^Quorate requires Node\\.js .*; this is Node\\.js ${bad}$`));
   }
 });
