@@ -5,6 +5,7 @@
  * synchronous import that bundlers can follow.
  */
 import type * as Http from 'node:http';
+import type * as Dotenv from 'dotenv';
 import type * as Pino from 'pino';
 import type * as PromClient from 'prom-client';
 
@@ -14,6 +15,7 @@ const onDemand = {
    * of Quorate.
    */
   http: (): typeof Http => require('node:http') as typeof Http,
+  dotenv: (): typeof Dotenv => require('dotenv') as typeof Dotenv,
   pino: (): typeof Pino => require('pino') as typeof Pino,
   promClient: (): typeof PromClient => require('prom-client') as typeof PromClient,
 };
