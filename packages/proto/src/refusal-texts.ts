@@ -1,7 +1,6 @@
 /**
- * Infers the refusal code (refusals.ts) of an error that came without one: from etcd, a proxy, gRPC itself, or a member
- * up to release 0.7.0. No other client file may match on error messages. A new error needs a code in refusals.ts, and
- * nothing here.
+ * Infers the refusal code (refusals.ts) of an error that came without one: from etcd, a proxy or gRPC itself. No other
+ * client file may match on error messages. A new error needs a code in refusals.ts, and nothing here.
  */
 import { ETCD_ERRORS, etcdErrorNameOf } from './etcd-errors.js';
 import { REFUSALS, type RefusalCode } from './refusals.js';
@@ -15,7 +14,7 @@ export interface ErrorStatus {
   readonly refusal?: string | undefined;
 }
 
-/** Overload errors. Release 0.7.0 sends these messages with UNAVAILABLE if the request may have been executed. */
+/** Overload errors. With UNAVAILABLE, the request may have been executed. */
 const OVERLOAD_PATTERN = /^too many (requests and watches|requests under way|probes):/;
 
 const MESSAGE_PATTERNS: readonly (readonly [RegExp, RefusalCode])[] = [

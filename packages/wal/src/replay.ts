@@ -66,7 +66,7 @@ export class Replay {
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65].
    *
    * `isFirst` is true if that segment is segment 1, where the term and vote start at 0. Any later segment records the
-   * term and vote in a hard state record. That record normally comes first, but release 0.1.0 may have written a reset
+   * term and vote in a hard state record. That record normally comes first, but a stored log may have a reset
    * record and entries before it.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {

@@ -2,8 +2,6 @@
  * Notes are marker files in the bucket that record facts about a timeline, such as where its log ends. The file name
  * holds all the data, so one listing reads every note, without a key. A forged note can stop a restore or a deletion,
  * but cannot cause one.
- *
- * Release 0.7.0 ignores a `restored` note that names a cluster.
  */
 import type { Archive } from './archive.js';
 import { type FullBackupRef, type SuspectReason, suspectMarkerName } from './names.js';
@@ -59,7 +57,7 @@ export interface RestoreNote {
   readonly clusterId: number;
 }
 
-/** Stands in for the cluster id in a RestoreNote written by release 0.7.0, which recorded none. */
+/** Stands in for the cluster id in a RestoreNote that names no cluster. */
 export const ANY_CLUSTER = 0;
 
 export interface TimelineNotes {

@@ -60,7 +60,7 @@ export interface Manifest extends Moment {
   /** SHA-256 of the serialised state. `backup verify` compares it with the state that replaying the log gives. */
   readonly stateHash: string;
   readonly parts: readonly PartRecord[];
-  /** The leader that uploaded this full backup. Absent in files of release 0.6.0. */
+  /** The leader that uploaded this full backup. The earliest backups lack this field. */
   readonly leadership?: LeadershipRecord;
 }
 

@@ -19,7 +19,7 @@ function describeSuspectBackup(full: FullBackup): string {
   return isFromDivergedMember(full)
     ? `${name} may be unreliable because a consistency check found that the members' data differs`
     : `${name} may be unreliable because a different leader wrote the preceding log. The leader that took this backup ` +
-        "was killed right afterwards, was downgraded to release 0.6.0, or ran on a copy of the cluster's disks";
+        "was killed right afterwards, did not record its leadership, or ran on a copy of the cluster's disks";
 }
 
 /**
@@ -35,7 +35,7 @@ function* cloneWarnings({ fulls }: Timeline, start: FullBackup): Generator<strin
 
 /**
  * Warns if a leader could not confirm that its own cluster wrote the earlier files. A marker file shows that, or a gap
- * in release 0.6.0.
+ * in a backup without `leadership`.
  */
 function* unprovenOriginWarnings({ gaps, runs, fulls, notes }: Timeline, start: FullBackup): Generator<string> {
   const gap = gaps.find(({ first, last }) => {

@@ -185,8 +185,8 @@ function missedParentWritesWarning(catalog: Catalog, record: TimelineRecord | un
 
 /**
  * Yields a warning for the timeline, and each ancestor, that lacks entries which its cluster wrote to the parent
- * timeline. A start from an old copy of the disks causes that. Release 0.6.0 did not record such a start, so it looks
- * like a deliberate `--force-new-cluster`.
+ * timeline. A start from an old copy of the disks causes that. A backup without `leadership` does not record such a
+ * start, so it looks like a deliberate `--force-new-cluster`.
  */
 export function* droppedEntryWarnings(
   catalog: Catalog,

@@ -202,7 +202,7 @@ export function mayBeFromClone(full: FullBackup, runs: readonly LogFileRun[], fu
   const known = lastIndexSeenByUploader(full, runs);
   const others = fulls.filter((other) => isUsable(other) && logWriterIdOf(other) !== logWriterIdOf(full));
 
-  // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old
+  // This backup has no `leadership`. If it follows one that has, it comes from a downgrade or from an old
   // image of the disks.
   if (known === undefined) {
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
@@ -217,8 +217,8 @@ export function mayBeFromClone(full: FullBackup, runs: readonly LogFileRun[], fu
 }
 
 /**
- * Returns the last log index that the backup's uploader had found in the bucket or uploaded. Release 0.6.0 does not
- * record what it found.
+ * Returns the last log index that the backup's uploader had found in the bucket or uploaded. A backup without
+ * `leadership` does not record what its uploader found.
  */
 function lastIndexSeenByUploader(full: FullBackup, runs: readonly LogFileRun[]): number | undefined {
   const own = runs.filter(({ writer, first }) => writer === logWriterIdOf(full) && first <= full.index);

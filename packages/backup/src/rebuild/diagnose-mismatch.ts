@@ -81,8 +81,8 @@ function describeUploader(suspect: DivergedMember | undefined): string {
 }
 
 /**
- * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. Release 0.6.0
- * does not flag such a backup in the bucket.
+ * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. The
+ * bucket may have no note that flags such a backup.
  */
 export function divergedUploaderWarnings(
   { name, index }: NamedManifest,

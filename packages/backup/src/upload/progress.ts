@@ -74,10 +74,7 @@ export interface ProgressMessage extends UploadProgress {
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
   readonly keyId?: string | undefined;
-  /**
-   * The sender's retention period. A follower sends a message only for this field and the next. Release 0.6.0 sends
-   * neither.
-   */
+  /** The sender's retention period. A follower sends a message only for this field and the next. */
   readonly keepMs?: number | undefined;
   /** The last upload that a follower has saved in its data directory. */
   readonly noted?: UploadPosition | undefined;

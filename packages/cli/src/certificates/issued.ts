@@ -14,7 +14,7 @@ import type { RecordedCertificate } from './record.js';
 const DAY_MS = 86_400_000;
 /** The extended key usage of a TLS server. */
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
-/** The names of the clients' CA in this release and in 0.3.0. */
+/** The name of the clients' CA, and that of an existing CA whose certificates stand for no user. */
 const OWN_ISSUERS: ReadonlySet<string> = new Set([`CN=${CLIENT_CA.commonName}`, 'CN=Quorate CA']);
 
 export interface IssuedCertificate {

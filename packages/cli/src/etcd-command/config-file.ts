@@ -210,8 +210,8 @@ function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { re
   if (items === undefined) return { problem: 'has an invalid value; allowed: a scalar or a list of scalars' };
   const { kind } = flag;
   if (kind === 'text' || kind === 'urls') {
-    // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of
-    // `data-dir: 3.10` in 3.1.
+    // Refuse text that YAML changes when parsing it. Neither form is safe to use: the data of `data-dir: 3.10`
+    // may be in 3.1.
     const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
     if (isChanged) {
       return { problem: 'must be a string, but YAML parses it as a number or boolean: put quotes around it' };

@@ -104,8 +104,7 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
       };
     }
 
-    // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of
-    // release 0.6.0 reports no writer id.
+    // The leader may be writing to another location, such as the mount point of an unmounted volume.
     const upload = { timeline, index: uploadedIndex, writer };
     const isCompared = uploadedIndex > 0 && (writer === undefined || (await containsUpload(archive, upload, signal)));
     return {

@@ -128,7 +128,6 @@ async function requireOwnBackup(
 ): Promise<void> {
   const { url: own = '', timeline = '', writer, uploadedIndex = 0 } = before.backup ?? {};
   const { lastIndex = 0 } = timelines.find(({ id }) => id === timeline) ?? {};
-  // A leader of release 0.6.0 reports no writer id.
   const hasLastFile =
     writer === undefined || (await containsUpload(archive, { timeline, index: uploadedIndex, writer }));
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);

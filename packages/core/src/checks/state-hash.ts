@@ -63,8 +63,8 @@ export class StateHash {
 
 /**
  * The configuration and the member list in a canonical form. MemberList.encode() would not do: the order of a record's
- * fields depends on how a member has learned them, and releases before 0.5.0 have dropped `firstVoters` from some
- * members' snapshots.
+ * fields depends on how a member has learned them, and the stored snapshots of some members may lack
+ * `firstVoters`.
  */
 function membersOf({ config, directory }: StateMachine): unknown {
   const ids = configMembers(config).toSorted((a, b) => a - b);

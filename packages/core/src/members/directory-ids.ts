@@ -21,7 +21,7 @@
  *
  * A restored cluster also has a directory id for its backup (BACKUP_ID), which the first leader records too.
  *
- * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the
+ * A history can also fork later, through `--force-new-cluster`, and an early log may lack the
  * record. isForked() compares the member lists for these cases. A forced cluster also has a directory id of its own
  * (FORCED_ID), because the lists show no fork if the old cluster has replaced the same members that the force has
  * removed.

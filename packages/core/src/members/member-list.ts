@@ -106,9 +106,7 @@ export interface Publication {
   readonly clientUrls?: readonly string[];
   /** Instance id of the sender's data directory. Set only if the member id was preassigned. */
   readonly instance?: string;
-  /**
-   * Set only in a leader's first entry (directory-ids.ts). That entry has the id 0, so releases before 0.5.0 ignore it.
-   */
+  /** Set only in a leader's first entry (directory-ids.ts), which has the id 0. */
   readonly firstVoters?: readonly FirstVoter[];
   /**
    * Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6.

@@ -37,7 +37,7 @@ export function unknownOrigin(copiedIndex: number): Origin {
 
 /**
  * Returns the origin of a snapshot at `index` that `self` loads, from its own disk or from `sender`. A restored
- * snapshot has no stamp, and neither has one of release 0.6.0.
+ * snapshot has no stamp, and neither has one from before stamps were stored.
  */
 export function originOfLoaded(stamp: unknown, index: number, self: MemberId, sender: MemberId): Origin {
   const { holder, sources, copiedIndex, agreedIndex } = hasShape(stamp, STAMP)

@@ -17,10 +17,7 @@ import { TokenMap } from './token-map.js';
 const NONCE_BYTES = 9;
 const KEY_BYTES = 32;
 
-/**
- * Release 0.3.0 neither writes nor reads `clusterId`. Its tokens stay valid, so that its members can be upgraded one by
- * one.
- */
+/** A token without `clusterId` is valid wherever its signature is. */
 type TokenClaims = readonly [
   user: string,
   passwordRevision: number,

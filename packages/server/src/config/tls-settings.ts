@@ -62,7 +62,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
     'QUORATE_TLS_CLIENT_CERT_AUTH',
     boolean,
     "require client certificates. A request without a token runs as the user in the certificate's common name " +
-      '(default: true if the CA in QUORATE_TLS_DIR was created by release 0.4.0 or later, otherwise false)',
+      '(default: true if `quorate certificates` has made the CA in QUORATE_TLS_DIR for users, otherwise false)',
     { etcd: '--client-cert-auth' },
   ),
   tlsCrlFile: setting('QUORATE_TLS_CRL_FILE', file, 'revocation list (PEM or DER) for client certificates', {

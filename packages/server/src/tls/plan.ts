@@ -53,8 +53,8 @@ export const TLS_DIR_FILES = {
 
 /**
  * Common name of the CA that `quorate certificates` creates for clients. The name declares that the CA's certificates
- * stand for users. Certificates of other CAs may stand for nobody: release 0.3.0 made a client.crt named root that
- * programs could share, because each program also needed a password.
+ * stand for users. Certificates of other CAs may stand for nobody: programs may share the client.crt of a
+ * "Quorate CA" although it is named root, because each of them also needs a password.
  */
 export const USERS_CA = 'Quorate users CA';
 

@@ -18,8 +18,8 @@
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
- * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4,
- * version 4 format 5, version 5 format 6, version 6 format 7, and later versions use format 8.
+ * Cluster version 1 uses format 2, version 2 format 3, version 3 format 4, version 4 format 5,
+ * version 5 format 6, version 6 format 7, and later versions use format 8.
  *
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions
  * are left out even if the sweep has not freed them yet. A lease's keys are not written, because each key's newest
@@ -56,7 +56,6 @@ export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
  * version allows.
  */
 export const SNAPSHOT_FORMATS = {
-  /** Release 0.1.0 reads no other format. */
   initial: 2,
   clusterVersion: 3,
   /** This format also adds lease TTLs in milliseconds. */

@@ -76,10 +76,7 @@ export class MaintenanceService {
     ];
   }
 
-  /**
-   * Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. Quorate's clients before
-   * 0.6.0 read only Quorate's format.
-   */
+  /** Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. */
   #snapshot(call: CallContext): StateSnapshot {
     const { door, settings } = this.#deps;
     const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
