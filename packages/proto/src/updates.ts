@@ -119,15 +119,6 @@ export function periodsRange(prefix: string): { readonly from: string; readonly 
 }
 
 /**
- * Returns the periodPrefix() with which a key in periodsRange() begins, or undefined if the key belongs to a longer
- * name.
- */
-export function periodPrefixIn(prefix: string, key: string): string | undefined {
-  const [part] = /^@\d+ms\//.exec(key.slice(prefix.length)) ?? [];
-  return part && prefix + part;
-}
-
-/**
  * Returns the key prefix for one period of a rate limit. It is used if another period already occupies the keys
  * directly under `prefix`.
  */
