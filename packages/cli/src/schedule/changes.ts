@@ -16,7 +16,7 @@ export async function changeSchedule(
   await withStore(io, options, async (store) => {
     const { processes } = await requireSchedule(store, name);
     if ((await store.scheduled(name)[change]()) === false) {
-      const reason = `schedule ${printable(name)} cannot be ${CHANGES[change]}: it was not registered by release 0.5.0 or later`;
+      const reason = `schedule ${printable(name)} cannot be ${CHANGES[change]}: no process has registered this schedule`;
       throw new CliFailure(EXIT.notFound, reason);
     }
     if (change === 'trigger' && processes.length === 0) {

@@ -21,7 +21,6 @@ import {
   type WatchSettings,
 } from '@quorate/api';
 import { toOwnedBytes } from '@quorate/api/arguments';
-import { errorAfterWrite, shareDeadline, tagAsDeduplicated } from '@quorate/api/common';
 import { type PlainPutOptions, putOf } from '@quorate/api/internal';
 import {
   type MessageInit,
@@ -147,28 +146,8 @@ export class WireBackend implements Backend {
   }
 
   async #put(put: MessageInit<PutRequest>, options: CallOptions): Promise<PutResult> {
-    const left = shareDeadline(this.clock, options);
-    let isRepeated = false;
-    const { header, prevKv } = await this.#wire.call(KV.Put, put, options, (isOutcomeUnknown) => {
-      isRepeated = isOutcomeUnknown;
-    });
-    const revision = header?.revision ?? 0;
-    if (!isRepeated || prevKv !== undefined) {
-      return { revision, created: (prevKv?.version ?? 0) === 0, previous: undefined };
-    }
-
-    // Read the key to learn whether the retried put created it. In a rolling upgrade, one member may omit the previous
-    // key-value pair, and a 0.7.0 member then responds to the retry as if the key were new.
-    const createdAt = async (at: number): Promise<number> =>
-      (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??
-      Infinity;
-    try {
-      const latest = await createdAt(0);
-      const created = (latest <= revision ? latest : await createdAt(revision)) === revision;
-      return { revision, created, previous: undefined };
-    } catch (error) {
-      throw tagAsDeduplicated(errorAfterWrite('the put was applied', error));
-    }
+    const { header, prevKv } = await this.#wire.call(KV.Put, put, options);
+    return { revision: header?.revision ?? 0, created: (prevKv?.version ?? 0) === 0, previous: undefined };
   }
 
   async delete(

@@ -277,6 +277,7 @@ export class Offers {
   #send(link: DispatcherStream): void {
     const { unsent, claimedRevision } = link;
     link.unsent = undefined;
+    // The previous release's dispatcher offers no job in advance without `keepsSpares`.
     if (unsent !== undefined) link.ask({ ...unsent, claimedRevision, keepsSpares: true });
   }
 }

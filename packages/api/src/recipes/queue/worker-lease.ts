@@ -76,6 +76,7 @@ export class WorkerLease {
       const held = linkSignals(signal, lease.signal);
       this.#replaceLease = () => held.abort();
       try {
+        // The previous release's remove() needs `endsKeptTurns`, or it frees a group's lock while the job still runs.
         const record = JSON.stringify({ ...this.#worker, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
         await claims.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));

@@ -48,7 +48,7 @@ export interface ScheduleStatus {
   readonly missedAt?: number;
   /** Time of a call to trigger() whose run has not begun. */
   readonly triggeredAt?: number;
-  /** The run in progress. A process of an older release may report only its name. */
+  /** The run in progress. It has only `process` if the store has no record of the run's start. */
   readonly running?: Pick<StartedRun, 'process'> & Partial<StartedRun>;
   /** A run that has lost its process, and waits to be repeated. */
   readonly interrupted?: StartedRun;

@@ -49,6 +49,6 @@ export async function changeSchedule(
   { store, signal }: PageCallContext,
 ): Promise<void> {
   if ((await store.scheduled(name)[change]({ signal })) === false) {
-    throw notFound('schedule not found; only schedules registered by release 0.5.0 or later can be changed');
+    throw notFound('schedule not found: no process has registered this schedule');
   }
 }

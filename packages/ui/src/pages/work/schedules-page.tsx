@@ -136,8 +136,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   if (pattern === undefined) {
     return (
       <Notice>
-        This schedule is run by processes older than release 0.5.0. They do not record its pattern or runs, and ignore
-        “Run now” and “Pause”.
+        No process has registered this schedule, so its pattern is unknown, and it cannot be run or paused from here.
       </Notice>
     );
   }

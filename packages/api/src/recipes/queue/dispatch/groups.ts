@@ -120,7 +120,7 @@ export class Groups {
   }
 
   /**
-   * An earlier release's remove() deletes a job but not its group lock, and that deletion names no group. Only a scan
+   * An operator who deletes a job's keys by hand leaves its group lock, and that deletion names no group. Only a scan
    * finds such a lock.
    */
   #scanLater(): void {
