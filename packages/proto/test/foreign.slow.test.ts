@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { CODECS, type Codec, type JsonObject, type JsonPart } from '../src/index.js';
+import { CODECS, type Codec, type JsonObject } from '../src/index.js';
+import type { JsonPart } from '../src/serving.js';
 import { FOREIGN, MESSAGE_NAMES, message } from './arbitrary.js';
 
 const RUNS = 40;

@@ -2,30 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import {
-  AlarmRequest,
-  AuthRoleGetResponse,
-  Compare,
-  endOfString,
-  HashKVResponse,
-  jsonPartLength,
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  MAX_DEPTH,
-  MemberListResponse,
-  MessageTooLargeError,
-  ProtoError,
-  PutRequest,
-  PutResponse,
-  parseJson,
-  RangeRequest,
-  RangeResponse,
-  StatusResponse,
-  TxnRequest,
-  UserAddOptions,
-  WatchRequest,
-  WatchResponse,
-} from '../src/index.js';
+import { AlarmRequest, AuthRoleGetResponse, Compare, HashKVResponse, LeaseGrantRequest, LeaseGrantResponse, MAX_DEPTH, MemberListResponse, MessageTooLargeError, ProtoError, PutRequest, PutResponse, parseJson, RangeRequest, RangeResponse, StatusResponse, TxnRequest, UserAddOptions, WatchRequest, WatchResponse } from '../src/index.js';
+import { endOfString, jsonPartLength } from '../src/serving.js';
 import { fromBase64, toBase64 } from '../src/json/base64.js';
 import { QUOTED_INTEGER } from '../src/json/parse.js';
 

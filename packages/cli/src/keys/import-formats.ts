@@ -11,7 +11,7 @@
  * Entries of the last two are also read one by one, as `jq` prints them. An array of Quorate's entries is accepted too,
  * unless every value could be base64.
  */
-import { endOfString } from '@quorate/proto';
+import { endOfString } from '@quorate/proto/serving';
 import { TextFileError } from '@quorate/server/config';
 import { FAILED_EXPORT_LINE } from '../common/failed-export.js';
 import type { KeyToWrite } from './batches.js';

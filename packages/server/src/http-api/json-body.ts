@@ -10,7 +10,8 @@
  * Unlike Go, this decoder refuses invalid UTF-8, which would be stored garbled, and a body beyond BODY_LIMITS.
  */
 import { isUtf8 } from 'node:buffer';
-import { type DecodeLimits, endOfString, excessOf, TooManyPartsError } from '@quorate/proto';
+import type { DecodeLimits } from '@quorate/proto';
+import { endOfString, excessOf, TooManyPartsError } from '@quorate/proto/serving';
 
 /** No route has more than a few fields, but unknown ones are ignored. */
 export const BODY_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_000 };

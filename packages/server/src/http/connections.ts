@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { HttpHandler } from '@quorate/grpc';
+import type { HttpHandler } from '@quorate/grpc/serving';
 import type { TlsAcceptor } from '@quorate/io/tls';
 import onDemand from '../common/on-demand.cjs';
 import { detectProtocol } from './detect-protocol.js';

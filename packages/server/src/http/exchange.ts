@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { turns } from '@quorate/grpc';
+import { turns } from '@quorate/grpc/serving';
 import type { Reservation } from '../budget/reservation.js';
 import type { ListedDeadline } from './deadlines.js';
 import { Peer } from './peer.js';

@@ -9,7 +9,7 @@
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { HttpStream } from '@quorate/grpc';
+import type { HttpStream } from '@quorate/grpc/serving';
 import onDemand from '../common/on-demand.cjs';
 import { GatheredBytes } from './gathered-bytes.js';
 import { coalesceChunks } from './input-throttle.js';

@@ -1,7 +1,7 @@
 /** Limits the memory and CPU time that a client can consume by sending tiny chunks. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import { Turns } from '@quorate/grpc';
+import { Turns } from '@quorate/grpc/serving';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */

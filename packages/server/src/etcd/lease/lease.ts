@@ -1,5 +1,5 @@
 /** Implements etcd's Lease service ([E27] to [E30]). */
-import { turns } from '@quorate/grpc';
+import { turns } from '@quorate/grpc/serving';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,

@@ -11,16 +11,9 @@
  * then wait for onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { COSTLY_BYTES, turns } from '@quorate/grpc';
-import {
-  type Codec,
-  GRPC_CODES,
-  type JsonPart,
-  jsonPartLength,
-  type Method,
-  ProtoError,
-  parseJson,
-} from '@quorate/proto';
+import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
+import { type Codec, GRPC_CODES, type Method, ProtoError, parseJson } from '@quorate/proto';
+import { type JsonPart, jsonPartLength } from '@quorate/proto/serving';
 import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';

@@ -7,20 +7,9 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { COSTLY_BYTES, turns } from '@quorate/grpc';
-import {
-  type Codec,
-  type DecodeLimits,
-  GRPC_CODES,
-  type JsonPart,
-  jsonPartLength,
-  type KeyValue,
-  METHODS_BY_HTTP_PATH,
-  type MessageInit,
-  ProtoError,
-  parseJson,
-  TooManyPartsError,
-} from '@quorate/proto';
+import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
+import { type Codec, type DecodeLimits, GRPC_CODES, type KeyValue, METHODS_BY_HTTP_PATH, type MessageInit, ProtoError, parseJson } from '@quorate/proto';
+import { type JsonPart, jsonPartLength, TooManyPartsError } from '@quorate/proto/serving';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
 import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/store';

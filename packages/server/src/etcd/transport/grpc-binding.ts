@@ -1,6 +1,7 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
-import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
+import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
+import { TooManyPartsError } from '@quorate/proto/serving';
 import {
   REQUEST_ID_BYTES,
   REQUEST_ID_ENCODING,

@@ -1,6 +1,6 @@
 /** Reserves memory in the budget for the calls and buffers of one HTTP/2 connection. */
 import type { Socket } from 'node:net';
-import type { Accountant, ClaimedHead } from '@quorate/grpc';
+import type { Accountant, ClaimedHead } from '@quorate/grpc/serving';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { type Budget, COSTS } from '../../budget/budget.js';
 import type { ConnectionSlot } from '../../budget/connection-slot.js';

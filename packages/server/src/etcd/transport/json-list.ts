@@ -6,14 +6,8 @@
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
  */
 import type { ServerResponse } from 'node:http';
-import {
-  DeleteRangeResponse,
-  type JsonPart,
-  type MessageInit,
-  RangeResponse,
-  type ResponseHeader,
-  TxnResponse,
-} from '@quorate/proto';
+import { DeleteRangeResponse, type MessageInit, RangeResponse, type ResponseHeader, TxnResponse } from '@quorate/proto';
+import type { JsonPart } from '@quorate/proto/serving';
 import { slicedWork } from '@quorate/replica/serving';
 import { hasPostponedReads, nextSlice, type RangeWalk, type Response } from '@quorate/store';
 import type { ListResponse } from '../common/service.js';

@@ -6,7 +6,7 @@
  * in memory forever, and its call would never end.
  */
 import type { ServerResponse } from 'node:http';
-import type { JsonPart } from '@quorate/proto';
+import type { JsonPart } from '@quorate/proto/serving';
 import type { Reservation } from '../../budget/reservation.js';
 import { chargeUnread, reservationOf } from '../../http/reservations.js';
 

@@ -1,5 +1,6 @@
 /** Converts a very large message from protobuf to JSON, one slice of its repeated field at a time. See SliceSender. */
-import type { Codec, JsonPart } from '@quorate/proto';
+import type { Codec } from '@quorate/proto';
+import type { JsonPart } from '@quorate/proto/serving';
 import type { EncodedSlice } from '../common/service.js';
 
 /** A slice as JSON, `{"events":[…]}`, cut into the field's opening and the items. */

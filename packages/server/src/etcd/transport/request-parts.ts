@@ -2,7 +2,8 @@
  * Limits the number of messages and fields in a decoded request, for both transports. The limits apply before
  * authentication.
  */
-import { type Codec, type DecodeLimits, GRPC_CODES, type TooManyPartsError, TxnRequest } from '@quorate/proto';
+import { type Codec, type DecodeLimits, GRPC_CODES, TxnRequest } from '@quorate/proto';
+import type { TooManyPartsError } from '@quorate/proto/serving';
 import { etcdFailure } from '../common/errors.js';
 import type { RpcFailure } from '../common/service.js';
 

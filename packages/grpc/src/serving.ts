@@ -1,0 +1,5 @@
+/** What Quorate's own server and command line need beyond the public API. Users cannot import this module. */
+
+export { COSTLY_BYTES, Turns, turns } from './common/event-loop-budget.js';
+export type { Accountant, ClaimedHead } from './common/reservations.js';
+export type { HttpHandler, HttpStream } from './http2/http-stream.js';
