@@ -2,10 +2,31 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { AlarmRequest, AuthRoleGetResponse, Compare, HashKVResponse, LeaseGrantRequest, LeaseGrantResponse, MAX_DEPTH, MemberListResponse, MessageTooLargeError, ProtoError, PutRequest, PutResponse, parseJson, RangeRequest, RangeResponse, StatusResponse, TxnRequest, UserAddOptions, WatchRequest, WatchResponse } from '../src/index.js';
-import { endOfString, jsonPartLength } from '../src/serving.js';
+import {
+  AlarmRequest,
+  AuthRoleGetResponse,
+  Compare,
+  HashKVResponse,
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  MAX_DEPTH,
+  MemberListResponse,
+  MessageTooLargeError,
+  ProtoError,
+  PutRequest,
+  PutResponse,
+  parseJson,
+  RangeRequest,
+  RangeResponse,
+  StatusResponse,
+  TxnRequest,
+  UserAddOptions,
+  WatchRequest,
+  WatchResponse,
+} from '../src/index.js';
 import { fromBase64, toBase64 } from '../src/json/base64.js';
 import { QUOTED_INTEGER } from '../src/json/parse.js';
+import { endOfString, jsonPartLength } from '../src/serving.js';
 
 const text = (value: string): Uint8Array => Uint8Array.from(Buffer.from(value));
 

@@ -8,9 +8,18 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
-import { type Codec, type DecodeLimits, GRPC_CODES, type KeyValue, METHODS_BY_HTTP_PATH, type MessageInit, ProtoError, parseJson } from '@quorate/proto';
-import { type JsonPart, jsonPartLength, TooManyPartsError } from '@quorate/proto/serving';
+import {
+  type Codec,
+  type DecodeLimits,
+  GRPC_CODES,
+  type KeyValue,
+  METHODS_BY_HTTP_PATH,
+  type MessageInit,
+  ProtoError,
+  parseJson,
+} from '@quorate/proto';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
+import { type JsonPart, jsonPartLength, TooManyPartsError } from '@quorate/proto/serving';
 import { slicedWork } from '@quorate/replica/serving';
 import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/store';
 import { readBody } from '../../http/request-body.js';

@@ -1,7 +1,6 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
-import { TooManyPartsError } from '@quorate/proto/serving';
 import {
   REQUEST_ID_BYTES,
   REQUEST_ID_ENCODING,
@@ -9,6 +8,7 @@ import {
   readRequestId,
   type WireRequestId,
 } from '@quorate/proto/request-ids';
+import { TooManyPartsError } from '@quorate/proto/serving';
 import { Reservation } from '../../budget/reservation.js';
 import { encodingFailed } from '../common/errors.js';
 import {
