@@ -5,6 +5,7 @@
 import { checkCitedIds } from './checks/cited-ids.js';
 import { checkCommentWidth } from './checks/comment-width.js';
 import { checkPackageCommands } from './checks/package-commands.js';
+import { checkReleaseNames } from './checks/release-names.js';
 import { checkTypeNames } from './checks/type-names.js';
 import { filesOf, ROOT, read, sources } from './files.js';
 import { layoutProblems } from './layout.js';
@@ -31,6 +32,7 @@ const shownToUsers = [
 const problems = [
   ...layoutProblems(),
   ...checkCommentWidth(programs, read),
+  ...checkReleaseNames(programs, manual, read),
   ...checkTypeNames(programs, read),
   ...checkCitedIds([...programs, ...manual], read),
   ...checkPackageCommands(shownToUsers, read),

@@ -1,4 +1,4 @@
-/** The records that recipes keep below `quorate/`: who may use them, and that those of release 0.3.0 stay in effect. */
+/** The records that recipes keep below `quorate/`: who may use them, and that stored ones stay in effect. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
@@ -96,7 +96,7 @@ describe('users who share a cluster', () => {
   });
 });
 
-/** Makes the writes from which release 0.3.0 wrote the fixture, and returns their results. */
+/** Makes the writes from which the fixture was made, and returns their results. */
 async function writeOnce(store: Store): Promise<readonly unknown[]> {
   const once = 'r/1';
   const txn = store.txn().when(when.exists('app/none')).do(op.put('app/a', '')).otherwise(op.put('app/b', 'first'));

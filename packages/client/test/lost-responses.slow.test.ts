@@ -92,6 +92,8 @@ describe('retries after a lost response', () => {
     const call = t.mock.method(wireOf(store.client).calls, 'call');
     relay.loseNext();
     assert.deepEqual([(await kv.put('app/fresh', '1')).created, call.mock.callCount()], [true, 1]);
+    relay.loseNext();
+    assert.deepEqual([(await kv.put('app/fresh', '2')).created, call.mock.callCount()], [false, 2]);
   });
 
   test('a retried increment is applied only once and returns the original result', async (t) => {

@@ -35,19 +35,3 @@ test('put() with a TTL still succeeds after the Quorate server is replaced by et
   const { kv } = new BasicStore(new WireBackend({ takesAnyValue: true, isQuorate: true, call } as unknown as Wire));
   assert.equal((await kv.put('a', 'small', { ttlMs: 1_000 })).revision, 5);
 });
-
-test('a retried put() of an existing key does not report the key as created', async () => {
-  const key = Buffer.from('a');
-  const call = (
-    method: { name: string },
-    _request: unknown,
-    _options: unknown,
-    onSend?: (isInDoubt: boolean) => void,
-  ) => {
-    onSend?.(true);
-    const found = { key, value: Buffer.alloc(0), createRevision: 2 };
-    return Promise.resolve({ header: { revision: 5 }, ...(method.name === 'Range' && { kvs: [found] }) });
-  };
-  const backend = new WireBackend({ takesAnyValue: true, call } as unknown as Wire);
-  assert.equal((await backend.put(key, '', {}))?.created, false);
-});

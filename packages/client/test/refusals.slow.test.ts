@@ -31,7 +31,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
-  test('a write is retried if a release 0.7.0 server returns RESOURCE_EXHAUSTED, but not UNAVAILABLE', async (t) => {
+  test('a write is retried if a server that names no refusal returns RESOURCE_EXHAUSTED, but not UNAVAILABLE', async (t) => {
     const statuses = [8, 8, 0, 14];
     const server = await fakeServer((stream, path) => {
       const status = path.endsWith('Put') ? (statuses.shift() ?? 0) : 0;
@@ -84,7 +84,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     await assert.rejects(connect(server.endpoint), { code: 'permission-denied' });
   });
 
-  test('a watch moves to the next member when an overloaded member running release 0.7.0 cancels it', async (t) => {
+  test('a watch moves to the next member when an overloaded member cancels it without naming a refusal', async (t) => {
     const full = await answeringServer(() => ({ created: true, canceled: true, cancelReason: FULL }));
     t.after(() => full.stop());
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));

@@ -1,4 +1,4 @@
-/** Members of release 0.6.0 check a merged value with JSON.parse, so the check must agree with it on every text. */
+/** A stored log has merges that JSON.parse has checked, so the check must agree with JSON.parse on every text. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

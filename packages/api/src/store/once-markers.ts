@@ -7,10 +7,8 @@
  * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two
  * hexadecimal digits replace each separator inside a key or the id.
  *
- * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write
- * is also applied once if one attempt comes from a process of that release. If the caller may not use the scoped
- * marker, or if the request is too large with two markers, the write has the shared marker alone. It is then the
- * request that release 0.3.0 sends, and fits wherever that one did.
+ * Stored data may have only the shared marker. A caller who may use that marker reads and writes both. If the caller
+ * may not use the scoped marker, or if the request is too large with two markers, the write has the shared marker alone.
  */
 import { type KeySpan, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';

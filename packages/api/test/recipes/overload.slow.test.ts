@@ -265,7 +265,7 @@ for (const [accounts, releasedMs] of [
   [10, 2_564],
   [30, 1_199],
 ] as const) {
-  test(`a burst of transfers between ${accounts} accounts takes no longer than in release 0.8.0`, async () => {
+  test(`a burst of transfers between ${accounts} accounts ends in time`, async () => {
     let meanMs = 0;
     for (let seed = 1; seed <= 8; seed++) {
       await using store = testStore({ seed, delayMs: 10 });

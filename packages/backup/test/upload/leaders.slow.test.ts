@@ -354,7 +354,7 @@ test('a restore warns that its data may be wrong after a consistency check finds
   await backed.until(() => backed.names('/dispute').length === 1);
   assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /may be wrong/);
   await backed.run(15_000);
-  // Release 0.6.0 writes no note, so only the log has the verdict.
+  // In a backup without notes, only the log has the verdict.
   for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
   assert.ok((await rebuild(backed.archive, { kind: 'latest' })).isSuspect);
   await assert.rejects(verify(backed.archive), /which later failed a consistency check/);

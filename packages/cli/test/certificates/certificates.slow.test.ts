@@ -205,7 +205,7 @@ function certificateIn(dir: string, name: string): X509Certificate {
 test('--revoke adds every certificate issued under the given name to a CRL that OpenSSL accepts', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
-  // A directory of release 0.3.0 has no record.
+  // A stored directory may have no record.
   rmSync(path.join(dir, 'issued.txt'));
   const names = ['alice', 'bob', 'client', 'kv1', 'kv1.member', 'kv2', 'kv2.member'];
   const all: (readonly [string, X509Certificate])[] = [];

@@ -1,4 +1,4 @@
-/** Tests the exit codes that differ between groups of commands. Release 0.6.0 gave the same ones. */
+/** Tests the exit codes that differ between groups of commands. */
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

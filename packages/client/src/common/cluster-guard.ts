@@ -9,9 +9,7 @@ import type { Wire } from './wire-backend.js';
 export class ClusterGuard {
   /** The header with the highest revision so far. */
   #latest: ResponseHeader | undefined;
-  /**
-   * Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none.
-   */
+  /** Ids of the cluster's data directories when the watch was last created. etcd reports none. */
   #directoryIds: readonly string[] = [];
 
   /** Whether the watch has had a response. */

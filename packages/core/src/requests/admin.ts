@@ -71,9 +71,7 @@ export interface AdminResponse {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly ListedMember[];
-  /**
-   * Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field.
-   */
+  /** Log index that the forwarding member must apply before it replies to its client. */
   readonly index?: number;
   /**
    * The log index of each forwarded command that a `places` request asked about (see ReceivedRequests.find()). Absent

@@ -16,15 +16,14 @@
  * request once and ignores duplicates. A reply with the status `ok` has this form:
  *
  *     kind         reason      body
- *     0 answered   empty       the store's response
  *     1 admin      empty       JSON with `index`, the index of the membership change's entry
- *     2 followed   `placed`    index and term of the entry, both varint
+ *     2 command    `placed`    index and term of the entry, both varint
  *                  `applied`   index as a varint, then the store's response;
  *                              a body too large for one frame is preceded by `part` replies
  *
- * For kind 2, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the
+ * For a command, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the
  * follower might never receive the entry: the follower is being sent a snapshot, or the configuration is about to
- * change. A leader that runs an earlier release treats kind 2 as kind 0.
+ * change.
  *
  * After a lost connection, the follower asks for the status of its commands, with the JSON
  * `{kind: "places", term, requestIds}`. The `places` array in the response has one value per command:
@@ -36,26 +35,19 @@
 
 import type { Platform } from '@quorate/io';
 import type { LogPosition } from '@quorate/raft/internal';
-import { type Forward, type ForwardReply, frameReader, WireWriter } from '@quorate/transport/wire';
+import { type ForwardReply, frameReader, WireWriter } from '@quorate/transport/wire';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
-/**
- * The kind of a forwarded request, stored in the request's first byte. A leader that runs an earlier release treats
- * every kind except `admin` as `answered`.
- */
+/** The kind of a forwarded request, stored in the request's first byte. */
 export const FORWARD_KINDS = {
-  /** A store command whose result the leader sends back. */
-  answered: 0,
   /** A request about the membership, as JSON. */
   admin: 1,
   /**
    * A store command that the leader only puts into the log. The forwarding member gets the result by applying the entry
    * itself.
    */
-  followed: 2,
+  command: 2,
 } as const;
-
-export type ForwardKind = keyof typeof FORWARD_KINDS;
 
 /**
  * Values of a reply's `reason` field. If the field is empty, the body holds either the response or a JSON-encoded
@@ -72,16 +64,11 @@ export const REPLY_REASONS = {
   part: 'part',
 } as const;
 
-export function forwardBody(kind: ForwardKind, payload: Uint8Array): Uint8Array {
+export function forwardBody(kind: keyof typeof FORWARD_KINDS, payload: Uint8Array): Uint8Array {
   const body = new Uint8Array(payload.length + 1);
   body[0] = FORWARD_KINDS[kind];
   body.set(payload, 1);
   return body;
-}
-
-export function forwardKind({ body }: Forward): ForwardKind {
-  if (body[0] === FORWARD_KINDS.admin) return 'admin';
-  return body[0] === FORWARD_KINDS.followed ? 'followed' : 'answered';
 }
 
 export class ReplyBodies {

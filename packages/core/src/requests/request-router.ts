@@ -37,14 +37,13 @@ import {
   responseTooLarge,
   success,
 } from '../common/failure.js';
-import { FORWARD_PART_BYTES_MAX, FORWARD_RESPONSE_BYTES_MAX } from '../common/limits.js';
+import { FORWARD_RESPONSE_BYTES_MAX } from '../common/limits.js';
 import type { Peers } from '../members/peers.js';
 import { type AdminResponse, decodeAdminResponse, decodeFailure, decodeOperation, encodeJson } from './admin.js';
 import { FORWARD_BULK_BYTES } from './channels.js';
 import {
-  type ForwardKind,
+  FORWARD_KINDS,
   forwardBody,
-  forwardKind,
   partsOf,
   REPLY_REASONS,
   ReplyBodies,
@@ -195,13 +194,12 @@ export class RequestRouter {
       this.#reply(from, requestId, 'refused', REPLY_REASONS.notLeader, NO_BYTES);
       return;
     }
-    const kind = forwardKind(forward);
     const payload = copyBytes(this.#deps.platform, forward.body.subarray(1));
-    if (kind === 'admin') this.#receiveAdmin(from, requestId, payload);
-    else this.#receiveCommand(from, requestId, kind, payload);
+    if (forward.body[0] === FORWARD_KINDS.admin) this.#receiveAdmin(from, requestId, payload);
+    else this.#receiveCommand(from, requestId, payload);
   }
 
-  #receiveCommand(from: MemberId, requestId: number, kind: ForwardKind, payload: Uint8Array): void {
+  #receiveCommand(from: MemberId, requestId: number, payload: Uint8Array): void {
     // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log
     // permanently.
     if (!this.#isCommand(payload)) {
@@ -213,7 +211,7 @@ export class RequestRouter {
       return;
     }
 
-    const isFollowed = kind === 'followed' && this.#keepsUp(from);
+    const isFollowed = this.#keepsUp(from);
     let isLogged = false;
 
     const done = (result: Result<Response>): void => {
@@ -224,9 +222,8 @@ export class RequestRouter {
 
       if (!isLogged) this.#received.record(from, requestId, NEVER);
       const response = encodeResponse(this.#deps.platform, result.value);
-      const bytesMax = kind === 'answered' ? FORWARD_PART_BYTES_MAX : FORWARD_RESPONSE_BYTES_MAX;
+      const bytesMax = FORWARD_RESPONSE_BYTES_MAX;
       if (response.length > bytesMax) this.#refuse(from, requestId, responseTooLarge(response.length, bytesMax));
-      else if (kind === 'answered') this.#reply(from, requestId, 'ok', '', response);
       else this.#replyInParts(from, requestId, this.#bodies.applied(this.#deps.appliedIndex(), response));
     };
 
@@ -372,11 +369,10 @@ export class RequestRouter {
       return position !== undefined;
     }
 
+    if (reply.reason !== REPLY_REASONS.applied) return false;
     const { platform } = this.#deps;
     const response = tryDecode(() => {
-      // A leader that runs an earlier release does not send the entry's index.
-      const { index, response } =
-        reply.reason === REPLY_REASONS.applied ? readApplied(reply) : { index: 0, response: reply.body };
+      const { index, response } = readApplied(reply);
       return { index, result: success(decodeResponse(platform, copyBytes(platform, response))) };
     });
     if (response !== undefined) this.#respondAfterApply(response.index, request, () => request.done(response.result));
@@ -552,9 +548,7 @@ export class RequestRouter {
   #forward(request: Request, leader: MemberId): void {
     const { requests, raft } = this.#deps;
     const isCommand = request.kind === 'command';
-    const body = isCommand
-      ? forwardBody('followed', request.data)
-      : forwardBody('admin', encodeJson(request.operation));
+    const body = isCommand ? forwardBody('command', request.data) : forwardBody('admin', encodeJson(request.operation));
     const requestId = requests.forward(request, leader, raft.term, this.#replyDeadlineTick(body.length));
     if (requestId === undefined) return;
     this.#deps.send(leader, { kind: 'forward', requestId, body });

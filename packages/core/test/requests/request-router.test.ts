@@ -19,6 +19,7 @@ function forwardOf(requestId: number): Forward {
     limits: undefined,
   });
   const body = new Uint8Array(command.length + 1);
+  body[0] = FORWARD_KINDS.command;
   body.set(command, 1);
   return { kind: 'forward', requestId, body };
 }
@@ -54,7 +55,7 @@ function leader(propose: () => number): RequestRouterDependencies['raft'] {
  * Forwards a request to the leader, and returns the leader's replies. The replies contain the full response, because
  * the forwarding member in this test gets no log entries from which to compute the response itself.
  */
-function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
+function answerOf(valueCount: number): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];
   const requests = new Requests();
   const router = routerAtLeader({
@@ -64,7 +65,7 @@ function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonl
     send: (_to, message) => sent.push(message),
   });
   const { body } = forwardOf(7);
-  body[0] = FORWARD_KINDS[kind];
+  body[0] = FORWARD_KINDS.command;
   router.receive(2, { kind: 'forward', requestId: 7, body });
   const keyValue = {
     key: 'k',
@@ -108,7 +109,7 @@ describe('RequestRouter', () => {
       send: (_to, message) => sent.push(message),
     });
     const { requestId, body } = forwardOf(7);
-    body[0] = FORWARD_KINDS.followed;
+    body[0] = FORWARD_KINDS.command;
     router.receive(2, { kind: 'forward', requestId, body });
     requests.applied(1, 2, undefined);
     router.submitWaiting();
@@ -138,7 +139,7 @@ describe('RequestRouter', () => {
   it('sends a response in parts if it is too large for one frame', () => {
     assert.ok(FORWARD_PART_BYTES_MAX + 1024 < TCP_LIMITS.frameBytesMax);
     assert.ok(FORWARD_RESPONSE_BYTES_MAX + 1024 < TCP_LIMITS.queues.append.bytes);
-    const replies = answerOf(40, 'followed');
+    const replies = answerOf(40);
     assert.equal(replies.length, 2);
     assert.deepEqual(new Set(replies.map(channelOf)), new Set(['append']));
     const requests = new Requests(7);
@@ -152,15 +153,10 @@ describe('RequestRouter', () => {
   });
 
   it('reports that the write was applied if its response is too large to send', () => {
-    for (const [kind, limit] of [
-      ['answered', 32505856],
-      ['followed', 58720256],
-    ] as const) {
-      const [reply] = answerOf(60, kind) as [ForwardReply];
-      assert.deepEqual([reply.requestId, reply.status, reply.reason], [7, 'unknown', 'answer-too-large']);
-      const { message = '' } = decodeFailure(reply.body) ?? {};
-      assert.match(message, /^applied, but its answer has 629\d+ bytes/);
-      assert.ok(message.includes(String(limit)), message);
-    }
+    const [reply] = answerOf(60) as [ForwardReply];
+    assert.deepEqual([reply.requestId, reply.status, reply.reason], [7, 'unknown', 'answer-too-large']);
+    const { message = '' } = decodeFailure(reply.body) ?? {};
+    assert.match(message, /^applied, but its answer has 629\d+ bytes/);
+    assert.ok(message.includes(String(FORWARD_RESPONSE_BYTES_MAX)), message);
   });
 });

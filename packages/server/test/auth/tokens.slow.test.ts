@@ -1,4 +1,4 @@
-/** Tests which tokens a cluster accepts: its own, those of release 0.3.0, and JSON Web Tokens that are meant for it. */
+/** Tests which tokens a cluster accepts: its own, and JSON Web Tokens that are meant for it. */
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { describe, it } from 'node:test';
@@ -22,9 +22,6 @@ const tokensOf = (clusterId: number): SignedTokens =>
     () => 5000,
   );
 
-const claimsOf = (token: string): unknown[] =>
-  JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
-
 function backupAt(door: Member['door']): Buffer {
   const snapshot = door.snapshot();
   const pieces: Uint8Array[] = [];
@@ -44,14 +41,6 @@ describe('tokens signed by the cluster', () => {
   it('no token is valid under the key that separately restored members take from their backup file', () => {
     const restored = { ...auth, tokenKey: new Uint8Array(PROVISIONAL_KEY_BYTES) };
     assert.equal(tokensOf(1).userOf(restored, tokensOf(1).issue(restored, 'anna')), undefined);
-  });
-
-  it("this release and release 0.3.0 accept each other's tokens", () => {
-    // Release 0.3.0 issued this token for the same state and time.
-    const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
-    assert.equal(tokensOf(1).userOf(auth, old), 'anna');
-    // That release reads the first three claims.
-    assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
   });
 
   it('a backup does not contain the key that signs tokens', async (t) => {

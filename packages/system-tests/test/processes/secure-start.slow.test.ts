@@ -108,8 +108,8 @@ it('quorate-etcd warns about an unauthenticated port only if the port is reachab
 
 for (const [whose, identity, commonName, outcome] of [
   ['a new CA', 'root', undefined, /^root\n$/],
-  // Several programs may share a client.crt from release 0.3.0, so it must not grant root.
-  ['a CA from release 0.3.0', 'anonymous', 'Quorate CA', /user name is empty/],
+  // Several programs may share the client.crt of a CA that was not made for users, so it must not grant root.
+  ['a CA that was not made for users', 'anonymous', 'Quorate CA', /user name is empty/],
 ] as const) {
   it(`a client is treated as ${identity} if its client.crt was issued by ${whose}`, async (t) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));

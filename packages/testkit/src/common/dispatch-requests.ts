@@ -4,8 +4,8 @@ import type { DispatchWorker } from '@quorate/api/internal';
 import type { DispatchRequest, MessageInit } from '@quorate/proto';
 
 /** Sets these fields in each request of the store's later workers. Returns false if no member dispatches for them. */
-export function overrideRequests(store: Store, fields: MessageInit<DispatchRequest>): boolean {
-  // A store of an earlier release has its own class.
+function overrideRequests(store: Store, fields: MessageInit<DispatchRequest>): boolean {
+  // A store of the previous release has its own class.
   const backend = (store.constructor as typeof Store).backendOf(store);
   const { dispatch: original } = backend;
   if (original === undefined) return false;

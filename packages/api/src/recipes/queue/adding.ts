@@ -145,7 +145,7 @@ export async function addJobs(
     const { succeeded, results } = result[part++] as PartResult;
     if (succeeded || doubt === undefined) return { id, added: succeeded };
     const found = tokenIn(results);
-    // Producers and workers of earlier releases write no token.
+    // A stored job may have no token.
     if (!found) throw unknownOutcomeError(jobs, doubt);
     return { id, added: found === token };
   });

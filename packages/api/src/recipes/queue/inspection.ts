@@ -154,8 +154,8 @@ export async function jobOf<Type>(
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
 
-  // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the
-  // job's first version.
+  // A stored `postponed` marker can be older than its job's last failure, and then says nothing. An import writes the
+  // marker before the job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
 

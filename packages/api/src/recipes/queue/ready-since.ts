@@ -7,9 +7,9 @@
  *   later job gives a time.
  * - A group's first job was added while no worker ran. Its age starts again when the group gets its turn.
  * - A stopping worker has returned the job. The age may include that attempt.
- * - The store reports no dates of revisions: etcd, members up to release 0.9.0, and a shared directory's other
- *   processes. After a group's turn, a crash or retry(), the age counts from the next job that was added, and is 0
- *   without one. After promote(), it counts from the time at which the job was due.
+ * - The store reports no dates of revisions: etcd, and a shared directory's other processes. After a group's turn,
+ *   a crash or retry(), the age counts from the next job that was added, and is 0 without one. After promote(), it
+ *   counts from the time at which the job was due.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { textOf } from '../../arguments/values.js';

@@ -114,8 +114,9 @@ export class KeyUses {
     if (all.length < 2 || all.some(({ start }) => start > last)) return;
 
     all.sort((one, other) => one.start - other.start);
-    if (all.every(({ start }, at) => start > (all[at - 1]?.end ?? 0)))
+    if (all.every(({ start }, at) => start > (all[at - 1]?.end ?? 0))) {
       return warnOnce(this.#backend, 'overwritten', id);
+    }
     throw invalid(
       `${textOfId(id)} is read twice at once and then put twice, so the first put would be lost: ` +
         'use tx.update(), which is safe in Promise.all(), or read the key again after each put',

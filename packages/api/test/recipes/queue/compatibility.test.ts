@@ -1,4 +1,4 @@
-/** Tests that queues ask no more of a program, or of its user, than they did in release 0.6.0. */
+/** Tests that a queue's optional features ask nothing of a program, or of its user, that does not use them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Queue } from '@quorate/api';

@@ -35,7 +35,7 @@ test('a job just below the size limit can be retried and marked as failed', asyn
   const queue = store.queue<string>('q', { attempts: 2, retryAfterMs: 1, keepFailedMs: 600_000 });
   const adding = {
     ours: (id: string, value: string) => queue.add(value, { id }),
-    // Release 0.3.0 stores less beside the value, and so takes longer values.
+    // The smallest record of a job has nothing but `failures` beside the value, and so takes the longest values.
     olds: (id: string, value: string) =>
       store
         .txn()

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
-import { overrideRequests } from '@quorate/testkit/common/dispatch-requests';
+import { testStore } from '@quorate/replica/test-store';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 test('idle workers receive jobs in turn instead of competing for each job', async (t) => {
@@ -102,14 +101,7 @@ test('a job that is reassigned from an unresponsive worker is not offered to tha
   assert.equal(runs.length, 8);
 });
 
-/** Returns a process whose workers decline no offers, like those of release 0.8.0. */
-function olderClientOf(member: TestStore): TestStore {
-  const client = clientOf(member);
-  assert.ok(overrideRequests(client, { declined: [] }));
-  return client;
-}
-
-for (const [place, processOf] of Object.entries({ ...PLACES, 'that is not told of declined offers': olderClientOf })) {
+for (const [place, processOf] of Object.entries(PLACES)) {
   test(`a worker keeps running jobs after its lease expires (dispatcher ${place})`, async () => {
     for (const options of [{}, { rateLimit: { count: 1, perMs: 100 } }]) {
       const store = testStore();
@@ -129,7 +121,7 @@ for (const [place, processOf] of Object.entries({ ...PLACES, 'that is not told o
       client.resume();
       await store.clock.advance(5_000);
       for (const value of 'abcd') await queue.add(value);
-      await store.clock.advance(processOf === olderClientOf ? 10_000 : 1_000);
+      await store.clock.advance(1_000);
       assert.deepEqual(runs.splice(0), ['long', 'long', 'long', 'a', 'b', 'c', 'd']);
       await store.clock.advance(60_000);
       assert.deepEqual(runs, ['long', 'long', 'long']);

@@ -116,7 +116,7 @@ test('the reason for postponing a job is kept until the job fails or is deleted'
   await store.clock.advance(10);
   assert.equal((await store.queue('copy-q').get('done'))?.error, 'busy');
   await queue.remove('removed');
-  // A process of 0.9.0 knows no such mark.
+  // An operator who deletes a job by hand leaves its marker.
   for (const kind of ['jobs', 'delays']) await store.kv.delete(`q/${kind}/old`);
   assert.equal((await queue.get('failed'))?.error, 'busy');
   await store.clock.advance(1_000);

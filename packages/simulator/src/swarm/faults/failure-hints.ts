@@ -25,10 +25,7 @@ export function sendFailureHints(world: World, member: SimulatedMember, peer: nu
   redial(0, REDIALS);
 }
 
-/**
- * Sends failure hints to the followers of a leader whose process has ended. Some get none, as after a power cut or with
- * an earlier release.
- */
+/** Sends failure hints to the followers of a leader whose process has ended. Some get none, as after a power cut. */
 export function hintLeaderExit(world: World, ended: SimulatedMember, id: number): void {
   for (const member of world.members) {
     if (id === 0 || member.replica?.raft.leader !== id || !world.hintRandom.chance(world.scenario.signChance ?? 1)) {

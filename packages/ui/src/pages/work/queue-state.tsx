@@ -21,7 +21,6 @@ export const TONES: Readonly<Record<JobState, Tone>> = {
   done: 'ok',
 };
 
-/** Workers of release 0.3.0 are not listed, so a running job also counts as evidence of a worker. */
 export function hasNoWorkers({ workers, running }: QueueRow): boolean {
   return workers === 0 && running === 0;
 }

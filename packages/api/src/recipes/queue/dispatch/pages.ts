@@ -1,10 +1,10 @@
 /**
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order,
- * and earlier releases would not maintain one. So the store sorts: the marker keys of one priority, or the jobs' own
- * keys for the priority 0.
+ * because an index would cost each job another key. So the store sorts: the marker keys of one priority, or the jobs'
+ * own keys for the priority 0.
  *
  * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it
- * sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
+ * sorts. etcd ignores that filter, so each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
