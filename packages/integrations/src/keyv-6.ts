@@ -2,8 +2,8 @@
  * The entries of one namespace under Keyv 6.
  *
  * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. A store
- * may also hold an entry of Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is
- * written again.
+ * may also hold an entry of Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it
+ * is written again.
  */
 import { type Operation, op } from '@quorate/api';
 import { type PrefixedStore, ttlOptions } from './prefixed-store.js';

@@ -8,7 +8,8 @@
  * hexadecimal digits replace each separator inside a key or the id.
  *
  * Stored data may have only the shared marker. A caller who may use that marker reads and writes both. If the caller
- * may not use the scoped marker, or if the request is too large with two markers, the write has the shared marker alone.
+ * may not use the scoped marker, or if the request is too large with two markers, the write has the shared marker
+ * alone.
  */
 import { type KeySpan, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';

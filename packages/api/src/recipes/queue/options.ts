@@ -119,8 +119,8 @@ export interface Job<Type> {
   /** The job's group, if it has one. */
   readonly group?: string;
   /**
-   * Time of `add()` or `prepare()` by the producer's clock, in milliseconds since 1970. Retries keep that time. A stored
-   * job may lack it, for example after a retry at the size limit.
+   * Time of `add()` or `prepare()` by the producer's clock, in milliseconds since 1970. Retries keep that time. A
+   * stored job may lack it, for example after a retry at the size limit.
    */
   readonly addedAt?: number;
   /** Key of this worker's claim on the job. */
