@@ -199,9 +199,8 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       const stopping = new AbortController();
       const runs: Run[] = [];
       const options = { signal: stopping.signal, timeZone: 'Europe/Berlin' };
-      const scheduled = [store, other].map((from) =>
-        from.schedule('app/each-second', '* * * * * *', (run) => void runs.push(run), options),
-      );
+      const record = (run: Run): void => void runs.push(run);
+      const scheduled = [store, other].map((from) => from.schedule('app/each-second', '* * * * * *', record, options));
       await assert.rejects(
         store.schedule('app/bad', '61 * * * *', () => {}),
         { kind: 'invalid', message: /61/ },

@@ -70,18 +70,30 @@ test('certificate errors include advice on how to fix them', async (t) => {
   const rows: readonly (readonly [string, TlsOptions, RegExp])[] = [
     [`https://${address}`, { caFile: ca.caFile }, /the client certificate may be missing/],
     [`https://${address}`, { caFile: other.caFile, certFile, keyFile }, /signed by an unknown CA \(tls.caFile\)/],
-    [address, {}, /if the server uses TLS, the endpoint must begin with https/],
+    [address, {}, /would have no effect on http:.*write https:/],
     [
-      address,
+      `https://${address}`,
       { certFile: keyFile, keyFile: certFile },
       /client.key cannot be used: expected a certificate, but found a private key/,
     ],
-    [address, { certFile, keyFile: other.issue('x', 'client').keyFile }, /the key does not match the certificate/],
-    [address, { certFile, key: generateKeyPairSync('ed25519').privateKey.export(pem) }, /the key does not match/],
-    [address, { certFile, keyFile: ca.write('locked.key', String(locked)) }, /locked.key .* the key has a passphrase/],
-    [address, { certFile, key: locked, passphrase: 'other' }, /the option key .* the passphrase is wrong/],
     [
-      address,
+      `https://${address}`,
+      { certFile, keyFile: other.issue('x', 'client').keyFile },
+      /the key does not match the certificate/,
+    ],
+    [
+      `https://${address}`,
+      { certFile, key: generateKeyPairSync('ed25519').privateKey.export(pem) },
+      /the key does not match/,
+    ],
+    [
+      `https://${address}`,
+      { certFile, keyFile: ca.write('locked.key', String(locked)) },
+      /locked.key .* the key has a passphrase/,
+    ],
+    [`https://${address}`, { certFile, key: locked, passphrase: 'other' }, /the option key .* the passphrase is wrong/],
+    [
+      `https://${address}`,
       { ca: new X509Certificate(ca.pair.cert).raw },
       /the option ca cannot be used: expected PEM, but found DER/,
     ],

@@ -1,6 +1,6 @@
 /**
  * The value of a key in a lock, a semaphore or a barrier, which shows operators who waits for what. No recipe depends
- * on it: etcd's clients and earlier releases leave the value empty, and an election candidate's value is its name.
+ * on it: etcd's clients leave the value empty, and an election candidate's value is its name.
  */
 import { textOf } from '../arguments/values.js';
 import type { BasicStore } from '../store/basic-store.js';

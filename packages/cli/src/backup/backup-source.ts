@@ -105,7 +105,7 @@ async function confirmUpToDate({
   return [header, listed].filter((expectation) => expectation !== undefined);
 }
 
-/** Returns undefined for the member list of an earlier release, which names no revision. */
+/** Returns undefined for a stored member list that names no revision. */
 function parseExpectation(memberList: string): BackupExpectation | undefined {
   const { clusterId, revision } = JSON.parse(memberList) as { readonly clusterId?: number; readonly revision?: number };
   return clusterId === undefined || revision === undefined ? undefined : { clusterId: BigInt(clusterId), revision };

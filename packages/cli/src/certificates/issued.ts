@@ -89,7 +89,7 @@ export async function readIssuedCertificates(
   return issued;
 }
 
-/** Returns the directory's certificates that its record lacks: those made by an earlier release, or by hand. */
+/** Returns the directory's certificates that its record lacks: those made before the record, or by hand. */
 export function unrecordedCertificates(
   issued: ReadonlyMap<string, IssuedCertificate>,
   record: readonly RecordedCertificate[],

@@ -57,8 +57,10 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   const isInsecure = flags.insecureSkipTlsVerify === true;
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
 
-  if (flags.tlsDir !== undefined && !hasFiles) {
-    throw new CliFailure(EXIT.usage, `--tls-dir: ${TLS_DIR_FILES.ca} not found in ${dir}`);
+  // A mistaken directory must not send a password in plain text.
+  if (dir !== undefined && !hasFiles && (flags.tlsDir !== undefined || !given.includes('://'))) {
+    const setting = flags.tlsDir === undefined ? 'QUORATE_TLS_DIR' : '--tls-dir';
+    throw new CliFailure(EXIT.usage, `${setting}: ${TLS_DIR_FILES.ca} not found in ${dir}`);
   }
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
   if ((cert === undefined) !== (key === undefined)) {

@@ -133,7 +133,7 @@ function suite(mode: Mode): void {
     assert.match(await status(altered), /SHA-256|checksum/);
     assert.match(await status(Buffer.from('something else altogether, which is no backup')), /not a snapshot file/);
     assert.match(await status(gzipSync(readFileSync(backup))), /is compressed with gzip: unpack it first/);
-    assert.match(await status(Buffer.from(`${'backup.db'.padEnd(257, '\0')}ustar\0`)), /is a tar archive/);
+    assert.match(await status(Buffer.from(`${'backup.db'.padEnd(257, '\0')}ustar\0`)), /not a snapshot file/);
     assert.match(await status(new Uint8Array(0)), /unexpected end of stream/);
     assert.match((await quorate('snapshot', 'status', path.join(folder, 'nowhere'))).err, /no such file/);
     assert.equal(existsSync(path.join(folder, 'never')), false);

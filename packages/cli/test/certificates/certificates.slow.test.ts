@@ -57,6 +57,7 @@ test('commands connect over TLS using a certificate directory or individual file
   assert.equal((await status({ QUORATE_TLS_DIR: dir })).code, 0);
   assert.equal((await status({ QUORATE_TLS_DIR: `${dir}-other` }, '--tls-dir', dir)).code, 0);
   assert.match((await status({}, '--tls-dir', `${dir}-other`)).err, /--tls-dir: ca\.crt not found in /);
+  assert.match((await status({ QUORATE_TLS_DIR: `"${dir}"` })).err, /QUORATE_TLS_DIR: ca\.crt not found in /);
   assert.equal(
     (await status({}, '--cacert', file('ca.crt'), '--cert', file('client.crt'), '--key', file('client.key'))).code,
     0,

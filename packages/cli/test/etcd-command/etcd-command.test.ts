@@ -230,8 +230,8 @@ describe('etcd flag translation', () => {
   }
 
   it('quorate-etcd applies --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
-    const { config, etcdOptions } = planned('--strict-reconfig-check=false', { QUORATE_CLUSTER_VERSION_MAX: '5' });
-    assert.deepEqual([etcdOptions.settings.isStrict, config.clusterVersionMax], [false, 5]);
+    const { config, etcdOptions } = planned('--strict-reconfig-check=false', { QUORATE_CLUSTER_VERSION_MAX: '9' });
+    assert.deepEqual([etcdOptions.settings.isStrict, config.clusterVersionMax], [false, 9]);
     assert.equal(planned('').etcdOptions.settings.isStrict, true);
   });
 

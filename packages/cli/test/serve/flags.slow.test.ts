@@ -106,11 +106,11 @@ test('configuration warnings are written to the JSON log regardless of the log l
   const urls = `--listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer}`;
   const etcd = start(`${urls} --enable-pprof`, path.join(PROGRAMS, 'quorate-etcd.js'));
   const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, {
-    SERVICE_RAFT_TIMOUT: '1',
+    OPTIONS: 'QUORATE_TLS_DIR=certificates',
   });
   for (const [member, text] of [
     [etcd, '--enable-pprof'],
-    [own, 'SERVICE_RAFT_TIMOUT is not a setting'],
+    [own, "is part of another variable's value"],
   ] as const) {
     await member.logged(text);
     await member.stop();

@@ -3,13 +3,15 @@
  * show no secret.
  */
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { configTable, parseConfig } from '@quorate/server/config';
 import { quorate } from '@quorate/testkit/servers/command-line';
+
 import * as fc from 'fast-check';
 import { SettingsFiles } from '../../src/common/settings-files.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';
@@ -161,6 +163,16 @@ test('a settings file is rejected if it is an empty pipe, a pipe in --env-file o
   const files = new SettingsFiles();
   assert.throws(() => files.read(path.join(folder, 'link')), /broken symbolic link/);
   assert.deepEqual([files.read('/dev/null'), [...files.paths]], ['', ['/dev/null']]);
+});
+
+const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
+
+test('a named pipe on standard input is read although its writer has gone', () => {
+  const script = 'mkfifo gone; (echo QUORATE_NAME=piped > gone &); { sleep 0.2; exec "$@" --print-config; } < gone';
+  const words = [process.execPath, BIN, 'serve', '--data-dir', 'd', '--listen', '127.0.0.1:1'];
+  const env = { PATH: process.env.PATH, QUORATE_SETTINGS_FILE: '/dev/stdin' };
+  const options = { cwd: folder, env, encoding: 'utf8', timeout: 30_000, killSignal: 'SIGKILL' } as const;
+  assert.match(spawnSync('sh', ['-c', script, 'sh', ...words], options).stdout, /piped/);
 });
 
 function summaryOf(env: Record<string, string>): unknown {

@@ -72,7 +72,7 @@ export interface ListedMember {
 }
 
 /**
- * A member as stored in the log or a snapshot. The URLs are optional, because earlier releases stored only addresses.
+ * A member as stored in the log or a snapshot. The URLs are optional, because a stored member may have only addresses.
  */
 export type RecordedMember = Omit<ListedMember, 'peerUrls' | 'clientUrls'> &
   Partial<Pick<ListedMember, 'peerUrls' | 'clientUrls'>>;

@@ -32,7 +32,7 @@ test("CLI commands accept a shared store's directory or socket, and report unsup
   for (const endpoint of [dir, `unix:${dir}`, `unix://${dir}/host/socket`, `./${path.relative('.', dir)}`]) {
     assert.match((await quorate(['queue', 'list', '-e', endpoint])).out, /mail/, endpoint);
   }
-  const env = { QUORATE_ENDPOINTS: dir, QUORATE_USER: 'anna', QUORATE_PASSWORD: 'for a server\n' };
+  const env = { QUORATE_ENDPOINTS: dir, QUORATE_USER: 'anna', QUORATE_PASSWORD: 'for a server' };
   assert.deepEqual(await quorate(['put', 'a', 'first'], env), { code: 0, out: 'created\n', err: '' });
   assert.equal(await textAt(store, 'a'), 'first');
   assert.match((await quorate(['history', 'a'], env)).out, /^\d+ +put/m);
@@ -94,7 +94,7 @@ test('a web UI served by a non-host process enforces authorization and still wor
   // The directory's users must not open the page: the host would take every visitor for the owner.
   const undecided = await mounted(t, guest);
   assert.equal(await undecided.with({ 'x-forwarded-for': '192.0.2.1' }).outcome('session'), '403 permission-denied');
-  assert.equal(await undecided.outcome(...PAUSE), '403 read-only');
+  assert.equal(await undecided.outcome(...PAUSE), '403 permission-denied');
   const reader = await mounted(t, guest, { authorize: () => 'read-only', name: 'shop' });
   const { isReadOnly, environment } = await reader.call('session');
   assert.deepEqual([isReadOnly, environment.name], [true, 'shop']);

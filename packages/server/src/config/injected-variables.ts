@@ -9,10 +9,10 @@ const ADDRESS = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_
 export function withoutInjected(
   env: Readonly<Record<string, string | undefined>>,
 ): Readonly<Record<string, string | undefined>> {
-  return Object.fromEntries(Object.entries(env).filter(([name, text = '']) => !isInjected(name, text)));
+  return Object.fromEntries(Object.entries(env).filter(([name, text = '']) => !isInjected(name, text, env)));
 }
 
-function isInjected(name: string, text: string): boolean {
+function isInjected(name: string, text: string, env: Readonly<Record<string, string | undefined>>): boolean {
   if (!name.startsWith('QUORATE_')) return false;
   // A user who guesses QUORATE_PORT gives a number, and must learn that it is no setting.
   if (name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(text)) return true;
@@ -20,5 +20,6 @@ function isInjected(name: string, text: string): boolean {
   // A link sets ALIAS_NAME=/container/alias, and copies each variable of the other container to ALIAS_ENV_*.
   const alias = /^\/[^/]+\/([^/]+)$/.exec(text)?.[1];
   if (alias !== undefined && name === `${alias.toUpperCase().replaceAll('-', '_')}_NAME`) return true;
-  return name.includes('_ENV_') || ADDRESS.test(name);
+  const linked = /^(.+?)_ENV_/.exec(name)?.[1];
+  return ADDRESS.test(name) || (linked !== undefined && env[`${linked}_NAME`]?.startsWith('/') === true);
 }

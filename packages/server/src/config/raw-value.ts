@@ -25,7 +25,7 @@ export interface Problems {
 }
 
 /** The remains of a file's syntax, which `docker run --env-file` and Kubernetes leave around a value. */
-const WRAPPED = /^\s|\s$|^(["'`]).*\1$/s;
+const WRAPPED = /^\s|\s$|\s#|^(["'`]).*\1$/s;
 
 export function locationOf({ origin, line }: RawValue): string {
   return line === undefined ? origin : `${origin} line ${line}`;
@@ -41,7 +41,7 @@ export function valueOf<T>({ name, kind }: Setting<T>, found: RawValue, errors: 
   if (value !== undefined && !isWrapped) return value;
 
   const problem = isWrapped
-    ? 'remove the quotes, spaces, line end or byte order mark around the value'
+    ? 'remove the quotes, spaces, comment, line end or byte order mark around the value'
     : `invalid value; allowed: ${kind.allowed}`;
   errors.push(`${variable} (${locationOf(found)}): ${problem}`);
   return undefined;

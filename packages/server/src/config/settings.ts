@@ -3,6 +3,7 @@
  * the manual's lists are generated from these entries. To regenerate the lists, run `make reference`.
  */
 import type { OpenOptions } from '@quorate/replica';
+import { VERSIONS } from '@quorate/transport/wire';
 import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type AwsVariables, type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';
@@ -299,7 +300,10 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   clusterVersionMax: setting(
     'QUORATE_CLUSTER_VERSION_MAX',
-    integer('versions', 1, 1_000),
+    {
+      ...integer('versions', VERSIONS.lowest, VERSIONS.highest),
+      allowed: `a cluster version from ${VERSIONS.lowest} to ${VERSIONS.highest}, or no value`,
+    },
     'highest cluster version to upgrade to; set this to keep a rollback to an older release possible (default: ' +
       'the highest version that all members support)',
     { option: 'clusterVersionMax' },

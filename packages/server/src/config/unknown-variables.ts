@@ -9,7 +9,6 @@ export function reportUnknown(env: ConfigSources['env'], { errors, warnings }: P
   for (const name of Object.keys(env).toSorted()) {
     if (VARIABLES.includes(name)) continue;
     if (isUnknownOwn(name, env[name])) errors.push(`environment: ${unknownVariableMessage(name)}`);
-    else if (name.startsWith('SERVICE_RAFT_')) warnings.push(`environment: ${unknownVariableMessage(name)}`);
 
     // Docker and systemd pass on a line with two variables as one. A list of scripts may hold the text on purpose.
     const held = findAssignedName(env[name] ?? '', unset);

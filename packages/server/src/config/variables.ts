@@ -79,11 +79,11 @@ function secretMissingEquals(variable: string): string | undefined {
 }
 
 /**
- * Whether a variable has Quorate's prefix and a value, but is no setting. Windows programs may put a byte order mark
- * before the name.
+ * Whether a variable has one of Quorate's prefixes and a value, but is no setting. A space or a byte order mark may
+ * have slipped in before the name.
  */
 export function isUnknownOwn(name: string, text: string | undefined): boolean {
-  return /^\ufeff?QUORATE[_-]/i.test(name) && Boolean(text) && !VARIABLES.includes(name);
+  return /^\W*(?:QUORATE[\W_]|SERVICE_RAFT_)/i.test(name) && Boolean(text) && !VARIABLES.includes(name);
 }
 
 /** Names an unknown variable, but not a secret that has become a part of its name. */
@@ -91,9 +91,11 @@ export function unknownVariableMessage(variable: string): string {
   const glued = secretMissingEquals(variable);
   if (glued !== undefined) return `missing "=" after ${glued}`;
 
-  const shown = /^\ufeff?[\w-]*/.exec(variable)?.[0] ?? '';
+  const shown = /^\s*[\w.-]*/.exec(variable)?.[0] ?? '';
   const capitals = shown.toUpperCase();
-  const suggestion = VARIABLES.find((name) => capitals === `QUORATE_${name}`) ?? nearest(capitals, VARIABLES);
+  const ending = capitals.replace(/^QUORATE/, '');
+  const longer = VARIABLES.filter((name) => `_${name}`.endsWith(ending));
+  const suggestion = longer.length === 1 ? longer[0] : nearest(capitals, VARIABLES);
   const advice = suggestion === undefined ? ': rename or remove it' : `; did you mean ${suggestion}?`;
-  return `${shown.replace('\ufeff', '(byte order mark)')} is not a setting${advice}`;
+  return `${shown.replace('\ufeff', '(byte order mark)').replace(/\s+/, '(space)')} is not a setting${advice}`;
 }

@@ -57,7 +57,10 @@ test('a secret file is read verbatim except for its trailing newline, and is nev
 test('quotes and # in QUORATE_ROOT_PASSWORD are part of the password', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word' } }).rootPassword, '"pass" #word');
   for (const text of ['a password\n', '\ufeffa password']) {
-    assert.match(refused({ env: { QUORATE_ROOT_PASSWORD: text } }).join(), /remove the quotes, spaces, line end/);
+    assert.match(
+      refused({ env: { QUORATE_ROOT_PASSWORD: text } }).join(),
+      /remove the quotes, spaces, comment, line end/,
+    );
   }
 });
 
@@ -305,18 +308,30 @@ test('a wildcard address is never advertised', () => {
 });
 
 test('an unknown variable with a prefix that other programs share causes a warning', () => {
-  const file = `${SEED_FILE}SERVICE_KEY_MAXLEN=5\nPATH_X=2\nservice_debug=1\n`;
-  const { ok, warnings } = parse({ file, env: { SERVICE_RAFT_ADRESS: 'a:1', SERVER_SOFTWARE: 'x' } });
+  const file = `${SEED_FILE}SERVICE_KEY_MAXLEN=5\nPATH_X=2\nservice_debugs=1\n`;
+  const { ok, warnings } = parse({ file, env: { SERVER_SOFTWARE: 'x' } });
   assert.ok(ok);
   assert.deepEqual(warnings, [
     '.env line 10: SERVICE_KEY_MAXLEN is not a setting; did you mean SERVICE_KEY_MAX_LEN?',
-    '.env line 12: service_debug is not a setting; did you mean SERVICE_DEBUG?',
-    'environment: SERVICE_RAFT_ADRESS is not a setting; did you mean SERVICE_RAFT_ADDR?',
+    '.env line 12: service_debugs is not a setting; did you mean SERVICE_DEBUG?',
   ]);
+});
+
+test('a misspelt variable that would leave a member alone or open is refused', () => {
+  for (const name of ['SERVICE_RAFT_JOIN', ' QUORATE_ROOT_PASSWORD', 'quorate.root.password', 'QUORATE_ENV_FILE']) {
+    assert.equal(parse({ file: SEED_FILE, env: { [name]: 'a:1' } }).ok, false, name);
+  }
+  assert.equal(parse({ file: `${SEED_FILE}server_address=localhost:1\n` }).ok, false);
+});
+
+test("another program's escaped line end does not swallow the next line", () => {
+  const result = parse({ file: `${SEED_FILE}SEPARATOR="\\n"\nQUORATE_LOG_LEVEL=error\n` });
+  assert.equal(result.ok && result.config.logLevel, 'error');
 });
 
 test('an unknown QUORATE_ variable is refused, unless it is empty', () => {
   for (const [name, advice] of [
+    ['QUORATE_EXPECT', '; did you mean QUORATE_BOOTSTRAP_EXPECT?'],
     ['QUORATE_ROOT_PASWORD', '; did you mean QUORATE_ROOT_PASSWORD?'],
     ['quorate_join_token', '; did you mean QUORATE_JOIN_TOKEN?'],
     ['QUORATE_SOMETHING_UNHEARD_OF', ': rename or remove it'],
@@ -497,11 +512,12 @@ test('quotes, spaces and line ends around a value in the environment are refused
   for (const text of ['"sixteen-characters"', "'sixteen-characters'", 'sixteen-characters\r', ' sixteen-characters ']) {
     for (const name of ['SERVICE_RAFT_STORE_DIR', 'QUORATE_JOIN_TOKEN']) {
       assert.deepEqual(refused({ env: { [name]: text } }), [
-        `${name} (environment): remove the quotes, spaces, line end or byte order mark around the value`,
+        `${name} (environment): remove the quotes, spaces, comment, line end or byte order mark around the value`,
       ]);
     }
   }
-  assert.match(refused({ env: { SERVICE_RAFT_STORE_DIR: '/data # a comment' } }).join(), /invalid value/);
+  assert.match(refused({ env: { SERVICE_RAFT_STORE_DIR: '/data # a comment' } }).join(), /comment/);
+  assert.match(refused({ env: { QUORATE_AUDIT_LOG: 'audit.log # a comment' } }).join(), /comment/);
 });
 
 test('a value that the parser of env files would change is refused', () => {

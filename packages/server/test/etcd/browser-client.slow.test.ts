@@ -144,11 +144,11 @@ test('a new watch misses no writes while an earlier watch is still connecting', 
   const answer = await held;
   network.intercept = () => undefined;
   const second = watch('b');
-  await put('a');
+  // The client holds these writes until their keys' watches have begun.
+  const writes = Promise.all([put('b'), put('a')]);
   await store.kv.get('b');
-  const revision = await put('b');
   answer(new Response(''));
-  const [read] = await Promise.all([second, first]);
+  const [read, [revision]] = await Promise.all([second, writes, first]);
   await put('b');
   assert.equal((await read())[0], revision);
 });

@@ -32,12 +32,12 @@ describe('data directory locking', () => {
     const address = `127.0.0.1:${httpPort}`;
     const peerAddress = `127.0.0.1:${peerPort}`;
     const settings = {
-      'server-address': address,
-      'service-raft-addr': peerAddress,
-      'service-raft-store-dir': owner.dataDirectory,
-      'service-raft-node-id': name,
-      'service-raft-leader': 'true',
-      'quorate-log-format': 'text',
+      listen: address,
+      'peer-listen': peerAddress,
+      'data-dir': owner.dataDirectory,
+      name,
+      bootstrap: 'true',
+      'log-format': 'text',
     };
     const flags = Object.entries(settings).flatMap(([flag, value]) => [`--${flag}`, value]);
     const member = new ProcessMember({

@@ -4,9 +4,8 @@ import { memberIdText } from '../../common/member-id.js';
 import type { PollRound } from './report-poller.js';
 
 /**
- * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be
- * of an older release, or only out of this member's reach. A learner's does not: it never starts an election, so it
- * goes on naming a dead leader.
+ * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may only
+ * be out of this member's reach. A learner's does not: it never starts an election, so it goes on naming a dead leader.
  */
 export function leaderOf({ members }: PollRound): number | undefined {
   const views = members.flatMap(({ report }) => report?.status ?? []);

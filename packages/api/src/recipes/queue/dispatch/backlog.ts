@@ -37,7 +37,7 @@ const QUEUE_START: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 }
 /** The changes of one read or one batch of events. */
 export interface BacklogChanges {
   readonly entries: Iterable<BacklogJob>;
-  /** Order keys whose jobs are gone, and the markers of jobs that a process of an earlier release has finished. */
+  /** Order keys whose jobs are gone, and markers that have outlived their jobs. */
   readonly staleMarkers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
   readonly claims: (JobRevision & { readonly lease: bigint })[];
