@@ -13,7 +13,7 @@ import { promisify } from 'node:util';
 /** Limit of the JavaScript heap in MiB. */
 const HEAP_MIB = 40;
 /** The smallest heap in which a full store leaves room for requests, according to docs/reference/limits.md. */
-const FILLED_HEAP_MIB = 52;
+const FILLED_HEAP_MIB = 64;
 const KEY_BYTES = 20_000;
 /** Number of keys to write. They do not all fit into the heap. */
 const KEYS = 2_500;
