@@ -10,10 +10,11 @@
  */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClientStore } from '@quorate/client';
 import type { ProcessMember } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Locator, Page } from 'playwright-core';
 import { launch, openTab, type TabOptions } from './browser.js';
 import { type Mode, Site } from './site.js';
 
@@ -42,6 +43,23 @@ export interface SiteVisit extends Visit {
   readonly store: ClientStore;
   /** Opens a view, such as `keys?prefix=a/`, in a new tab. */
   readonly open: (view: string, options?: OpenOptions) => Promise<Page>;
+}
+
+/** Clicks twice at the same place, as a hand does, whatever lies there by the second click. */
+export async function doubleClick(target: Locator, gapMs: number = 150): Promise<void> {
+  await target.hover();
+  const { mouse } = target.page();
+  for (const waitMs of [gapMs, 0]) {
+    await mouse.down();
+    await mouse.up();
+    await sleep(waitMs);
+  }
+}
+
+/** Clicks where the last click was, late enough that the page does not take the two for a double click. */
+export async function clickAgain(target: Locator): Promise<void> {
+  await sleep(550);
+  await target.click();
 }
 
 let browser: Promise<Browser> | undefined;

@@ -2,6 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { session } from '../common/session.js';
+import './double-click.js';
 import { Icon, type IconName } from './icon.js';
 import { runWithErrorToast, toast } from './toast.js';
 
@@ -20,11 +21,13 @@ export interface ButtonProps {
   /** A string disables the button, and gives the reason. */
   readonly disabled?: boolean | string | undefined;
   readonly submit?: boolean | undefined;
+  /** Whether each of several quick clicks counts, as for paging. Otherwise a double click counts as one. */
+  readonly repeats?: boolean | undefined;
   readonly onClick?: (() => unknown) | undefined;
 }
 
 export function Button(props: ButtonProps): VNode {
-  const { children, kind, icon, label, small, writes, disabled, submit, onClick } = props;
+  const { children, kind, icon, label, small, writes, disabled, submit, repeats, onClick } = props;
   const [isBusy, setBusy] = useState(false);
   const refusal =
     writes && session.value?.isReadOnly ? (session.value.readOnlyReason ?? 'This page is read-only.') : disabled;
@@ -52,6 +55,7 @@ export function Button(props: ButtonProps): VNode {
       aria-label={label}
       aria-disabled={Boolean(refusal) || isBusy || undefined}
       title={reason ?? label}
+      data-repeats={repeats || undefined}
       onClick={click}
     >
       {icon && <Icon name={icon} />}

@@ -103,8 +103,12 @@ export function Dialog(props: DialogProps): VNode {
         <h2 id={id}>{title}</h2>
         <div class="dialog-body stack" tabIndex={0}>
           {children}
-          {error && <Notice tone="bad">{error}</Notice>}
         </div>
+        {error && (
+          <div class="dialog-error" tabIndex={0}>
+            <Notice tone="bad">{error}</Notice>
+          </div>
+        )}
         <footer>
           <Button onClick={onClose}>{action === undefined ? 'Close' : 'Cancel'}</Button>
           {action !== undefined && (

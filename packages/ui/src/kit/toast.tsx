@@ -1,8 +1,8 @@
-/** Short messages at the bottom of the page: what an action did, with a way to undo it, or why it failed. */
+/** Short messages below the page: what an action did, with a way to undo it, or why it failed. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { messageOf } from '../common/calls.js';
+import { isTransient, messageOf } from '../common/calls.js';
 import { Icon } from './icon.js';
 
 interface Options {
@@ -28,12 +28,12 @@ export function toast(text: string, options: Options = {}): void {
   toasts.value = [...toasts.value, { id: count, text, ...options }].slice(-SHOWN_MAX);
 }
 
-/** Runs a user's action, and shows its failure as a message. */
-export async function runWithErrorToast(action: () => unknown): Promise<void> {
+/** Runs a user's action, and shows its failure as a message. An undo that may succeed later is offered again. */
+export async function runWithErrorToast(action: () => unknown, isUndo: boolean = false): Promise<void> {
   try {
     await action();
   } catch (error) {
-    toast(messageOf(error), { isError: true });
+    toast(messageOf(error), { isError: true, undo: isUndo && isTransient(error) ? action : undefined });
   }
 }
 
@@ -71,7 +71,7 @@ function Message({ id, text, undo, isError = false }: Toast): VNode {
           class="button small"
           onClick={() => {
             dismiss();
-            void runWithErrorToast(undo);
+            void runWithErrorToast(undo, true);
           }}
         >
           Undo

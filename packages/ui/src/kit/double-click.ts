@@ -1,0 +1,41 @@
+/**
+ * Makes a double click on any button count as one click. The guard belongs to the window and not to a button, because
+ * the first click may put another button, or a dialog, under the pointer.
+ */
+
+const DOUBLE_CLICK_MS = 500;
+/** Pixels that a hand or a finger may slip between the two clicks. */
+const SLIP_MAX = 8;
+const CONTROLS = 'button, a, [role=button], [role=option]';
+
+let previous: { readonly click: MouseEvent; readonly control: Element | null } | undefined;
+let isRepeat = false;
+
+function controlOf(event: Event): Element | null {
+  return (event.target as Element).closest(CONTROLS);
+}
+
+function repeatsPrevious(press: MouseEvent): boolean {
+  if (previous === undefined) return false;
+  const { click, control } = previous;
+  if (control === controlOf(press) && (control === null || control.hasAttribute('data-repeats'))) return false;
+
+  // `detail` follows the system's setting for double clicks, but some browsers do not count taps.
+  const isSoon = press.detail > 1 || press.timeStamp - click.timeStamp < DOUBLE_CLICK_MS;
+  return isSoon && Math.hypot(press.clientX - click.clientX, press.clientY - click.clientY) <= SLIP_MAX;
+}
+
+function guard(event: MouseEvent): void {
+  // The keyboard's clicks have no count.
+  if (event.detail === 0) return;
+  if (event.type === 'mousedown') isRepeat = repeatsPrevious(event);
+  else previous = { click: event, control: isRepeat && previous ? previous.control : controlOf(event) };
+
+  if (!isRepeat) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+addEventListener('mousedown', guard, true);
+addEventListener('click', guard, true);
+addEventListener('keydown', () => (previous = undefined), true);
