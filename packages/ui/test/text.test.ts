@@ -16,6 +16,10 @@ test('characters that hide or reorder text are escaped', () => {
   assert.equal(visibleText(' a b '), '\\x20a b\\x20');
 });
 
+test('a decomposed character looks different from the composed one', () => {
+  assert.deepEqual(['caf\u00e9', 'cafe\u0301', 'हिंदी'].map(visibleText), ['café', 'cafe\\u{301}', 'हिंदी']);
+});
+
 test('an escaped newline is distinguishable from a literal backslash followed by "n"', () => {
   assert.deepEqual(piecesOf('\n'), [{ text: '\\n', isEscape: true }]);
   assert.deepEqual(piecesOf('\\n'), [{ text: '\\n', isEscape: false }]);

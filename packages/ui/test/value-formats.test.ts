@@ -1,15 +1,16 @@
 /** Showing a value as JSON or hex must never change it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import * as fc from 'fast-check';
 import {
   bytesOfHex,
-  compactJson,
   formatsOf,
   formatValue,
   hexError,
   hexOf,
   indentJson,
   printableOf,
+  withSpacingOf,
 } from '../src/pages/keys/formats.js';
 import { problemOf } from '../src/pages/work/job-value.js';
 
@@ -28,7 +29,46 @@ test('reformatting JSON preserves numbers, escapes, key order and duplicate keys
     '}',
   ];
   assert.equal(indentJson(compact), lines.join('\n'));
-  assert.equal(compactJson(lines.join('\r\n').replace('[]', '[ \n]')), compact);
+  assert.equal(withSpacingOf(compact, lines.join('\r\n').replace('[]', '[ \n]')), compact);
+});
+
+const space = fc.constantFrom('', '', ' ', '  ', '\t');
+const scalar = fc.constantFrom('1', '1', '1.50', '-0', '1e400', '9007199254740993', 'null', '" , {\\\\"', '"\\u00e4ä"');
+const padded = (inner: fc.Arbitrary<string>): fc.Arbitrary<string> =>
+  fc.tuple(space, inner, space).map((parts) => parts.join(''));
+const enclosed = (open: string, item: fc.Arbitrary<string>, close: string): fc.Arbitrary<string> =>
+  fc.tuple(fc.array(item, { maxLength: 4 }), space).map(([items, end]) => open + items.join(',') + end + close);
+const oneLineJson = fc.letrec<{ value: string }>((tie) => {
+  const member = fc.tuple(padded(fc.constantFrom('"a"', '"b"')), tie('value')).map((pair) => pair.join(':'));
+  return {
+    value: padded(fc.oneof({ maxDepth: 3 }, scalar, enclosed('[', tie('value'), ']'), enclosed('{', member, '}'))),
+  };
+}).value;
+
+test('editing indented JSON changes only the edited values, whatever the spacing was', () => {
+  const edits = [
+    (json: string) => json,
+    (json: string) => json.replace('null', 'true'),
+    (json: string) => json.replaceAll(/null|1\.50/g, (found) => (found === 'null' ? '1.50' : 'null')),
+    (json: string) => json.replaceAll('"a"', '"b"'),
+  ];
+  const property = fc.property(oneLineJson, fc.constantFrom(...edits), (json, edit) => {
+    assert.equal(withSpacingOf(json, edit(indentJson(json))), edit(json));
+  });
+  fc.assert(property, { numRuns: 500 });
+});
+
+test('restoring the spacing never changes what the edited JSON says', () => {
+  const property = fc.property(oneLineJson, oneLineJson, (source, edited) => {
+    assert.equal(indentJson(withSpacingOf(source, edited)), indentJson(edited));
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test('a member that is added or removed leaves the spaces of the others', () => {
+  assert.equal(withSpacingOf(' { "a": [1,  2] } ', '{"a":[1,2],"b":3}'), ' { "a": [1,  2],  "b": 3 } ');
+  assert.equal(withSpacingOf('{"a": 1}', '{"a":1,"b":2}'), '{"a": 1, "b": 2}');
+  assert.equal(withSpacingOf('[1, 2 ,3 ]', '[2,3]'), '[2 ,3 ]');
 });
 
 test('indenting deeply nested JSON increases its size only linearly', () => {
@@ -63,6 +103,7 @@ test('a job value is rejected if it contains a number that would lose precision'
 
 test('the text inside a binary value is shown line by line', () => {
   const envelope = 'k8s\0\n\x0f\x12\tConfigMap\x12\xab\x12\x12postgres://db/shop\x1a\0"\0';
-  assert.equal(printableOf(envelope), 'ConfigMap\npostgres://db/shop');
-  assert.equal(printableOf('\0\x80ab\xff'), '');
+  assert.equal(printableOf(Buffer.from(envelope, 'latin1')), 'ConfigMap\npostgres://db/shop');
+  assert.equal(printableOf(Buffer.from('\0\x80ab\xff', 'latin1')), '');
+  assert.equal(printableOf(Buffer.concat([Buffer.of(0xff), Buffer.from('héllo wörld')])), 'héllo wörld');
 });

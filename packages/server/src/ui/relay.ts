@@ -14,7 +14,7 @@ import { type ClientRequest, RequestFailure, send } from '../http-api/client.js'
 import type { CallSecurity } from '../tls/call-security.js';
 import { CallError } from './common/errors.js';
 import type { PageExchange } from './http/exchange.js';
-import { BODY_BYTES_MAX } from './http/handler.js';
+import { BODY_BYTES_MAX, limitsOf } from './http/handler.js';
 import { CALLS } from './tables.js';
 
 /**
@@ -85,7 +85,7 @@ export class Relay {
     const { authorization } = incoming.headers;
     if (name === 'session') return exchange.respond(await this.session(signal, authorization, readOnlyReason));
 
-    const body = (await exchange.body(BODY_BYTES_MAX[kind]))();
+    const body = (await exchange.body(BODY_BYTES_MAX[limitsOf(kind, exchange)]))();
     exchange.isWriting = kind === 'write';
     const { value, events } = await this.#call({ name, body, signal, authorization });
     if (events === undefined) exchange.respond(value);

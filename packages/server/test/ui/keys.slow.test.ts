@@ -67,6 +67,7 @@ test('key listings, counts, cursors and history include only keys that the user 
     [],
   );
   assert.equal((await anna.call('keys/restore-preview', { prefix: '', revision: 1 })).counts.deleted, 3);
+  assert.equal((await anna.call('keys/delete-preview', { prefix: 'app/' })).keys, 3);
   const denied: [string, object][] = [
     ['keys/get', { key: 'app/d/1' }],
     ['keys/changes', { key: 'top' }],
@@ -74,6 +75,7 @@ test('key listings, counts, cursors and history include only keys that the user 
     ['keys/delete', { keys: ['app/a/1', 'top'].map((key) => ({ key, ifRevision: revision })) }],
     ['keys/delete-prefix', { prefix: 'app/', seenRevision: revision + 1 }],
     ['keys/restore', { prefix: '', revision: 1, seenRevision: revision }],
+    ['keys/restore', { prefix: '', revision: 1, seenRevision: revision, keepsNewer: true }],
   ];
   for (const [name, request] of denied) assert.equal(await anna.outcome(name, request), '403 permission-denied', name);
   assert.equal(await page.outcome('keys/children', { prefix: '', separators: [] }), '401 login-needed');

@@ -13,6 +13,13 @@ test('encodeResult() behaves like JSON.stringify() but enforces a size limit', (
   assert.throws(() => encodeResult([long, unreached], 100_000), { code: 'answer-too-large' });
 });
 
+test('a key whose name exceeds the body limit of a read can be opened', async (t) => {
+  const { page, store } = await runPage(t);
+  const key = 'k'.repeat(1_000_000);
+  await store.kv.put(key, 'v');
+  assert.equal((await page.call('keys/get', { key: { base64: btoa(key) } })).found.value.text, 'v');
+});
+
 test('folder listings and history entries include fewer keys when the keys are very long', async (t) => {
   const { page, store } = await runPage(t);
   const keys = [0, 1, 2, 3, 4].map((at) => `a/${at}/${'k'.repeat(600_000)}`);

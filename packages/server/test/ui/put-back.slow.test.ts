@@ -160,3 +160,71 @@ test('restoring a deleted queue preserves the job order in each group despite cl
     assert.deepEqual(values, ids);
   }
 });
+
+test('a restore in steps is refused before its first write if any key below the prefix has changed', async (t) => {
+  const { page, store } = await runPage(t);
+  await store.kv.put('a/right', 'good');
+  const revision = await fill(store, 3, 'g');
+  const seenRevision = await fill(store, 3, 'b');
+  await using _ = await store.lock('a/lock');
+  for (const key of ['a/2', 'a/new']) await store.kv.put(key, 'newer');
+  const { revision: latest } = await store.kv.deleteRange({ prefix: 'a/right' });
+
+  const request = { prefix: 'a/', revision, seenRevision };
+  const { details } = (await page.send('keys/restore', request)).body.error;
+  assert.deepEqual(
+    details.keys.map((key: AnyJson) => key.text),
+    ['a/2', 'a/new', 'a/right'],
+  );
+  assert.equal(store.door.header.revision, latest);
+  assert.deepEqual(await restore(page, { ...request, keepsNewer: true }), [1, 1]);
+  assert.equal(String((await store.kv.get('a/2'))?.value), 'newer');
+});
+
+test('a repeated restore writes only the keys that are still missing', async (t) => {
+  const { page, store } = await runPage(t);
+  for (const keepsNewer of [false, true]) {
+    const revision = await fill(store, 3, 'g');
+    const request = { prefix: 'a/', revision, seenRevision: await fill(store, 3, 'b'), keepsNewer };
+    await page.call('keys/restore', request);
+    assert.deepEqual([await restore(page, request), await restore(page, request)], [[1, 1], [0]]);
+  }
+
+  // Somebody deletes a key again before the repetition, so the key looks as it did at first.
+  const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/0' });
+  const undo = { keys: ['a/0'], revision: seenRevision - 1, seenRevision, keepsNewer: true };
+  await page.call('keys/restore', undo);
+  await store.kv.delete('a/0');
+  const { restored, newer } = await page.call('keys/restore', undo);
+  assert.deepEqual([restored, newer.count], [0, 1]);
+});
+
+test('an undo keeps and names a key that is written just before its transaction', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, 3, 'g', 1);
+  const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
+  const release = Reflect.get(BrowseView.prototype, 'release');
+  t.mock.method(BrowseView.prototype, 'release').mock.mockImplementationOnce(function (this: BrowseView) {
+    release.call(this);
+    void store.kv.put('a/1', 'newer');
+  });
+  const { restored, newer } = await page.call('keys/restore', {
+    prefix: 'a/',
+    revision,
+    seenRevision,
+    keepsNewer: true,
+  });
+  assert.deepEqual([restored, newer.keys[0].text, String((await store.kv.get('a/1'))?.value)], [2, 'a/1', 'newer']);
+});
+
+test('a deletion that was promised an undo is refused if the history has filled since', async (t) => {
+  const { page, store } = await started(t, { historyBytesMax: 2.5 * LARGE });
+  await fill(store, 2, 'g');
+  const { historyBytes, roomBytes, latest } = await page.call('keys/delete-preview', { prefix: 'a/' });
+  assert.ok(historyBytes > 2 * LARGE && historyBytes < roomBytes);
+  for (const letter of 'xy') await store.kv.put('b', letter.repeat(LARGE));
+  const request = { prefix: 'a/', seenRevision: latest };
+  assert.equal(await page.outcome('keys/delete-prefix', { ...request, historyBytes }), '409 conflict');
+  assert.equal((await page.call('keys/restore-preview', { prefix: 'a/', revision: 1 })).isFinal, true);
+  assert.equal((await page.call('keys/delete-prefix', request)).deleted, 2);
+});

@@ -29,6 +29,8 @@ export interface ChangedRevision {
   readonly dateMs: number | undefined;
   /** Number of changes among the keys that were asked for. `keys` has the first few. */
   readonly count: number;
+  /** The kind that all these changes share, or `changed` if they differ. */
+  readonly change: ChangedKey['change'];
   readonly keys: readonly ChangedKey[];
 }
 
@@ -68,7 +70,8 @@ export function* changesOfKey(
 
     const isFull = revisions.length === limit || revisions.length * key.length >= RESULT_KEY_BYTES_MAX;
     if (isFull) return { revisions, next: revision };
-    revisions.push(changedRevision(view, revision, 1, [changedKey(view, version)]));
+    const changed = changedKey(view, version);
+    revisions.push({ ...authorshipOf(view, revision), count: 1, change: changed.change, keys: [changed] });
   }
   return { revisions, next: undefined };
 }
@@ -93,10 +96,12 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
 
     if (view.spend(LOOKUP_WORK)) yield;
     const keys: ChangedKey[] = [];
+    const kinds = new Set<ChangedKey['change']>();
     let count = 0;
     for (const cursor = changes.cursor(revision, range, revision); cursor.version !== NO_VERSION; cursor.next()) {
       const { version } = cursor;
       const isShown = versions.compareKey(version, prefix) >= 0 && shown.has(versions.key(version));
+      if (isShown) kinds.add(kindOf(view, version));
       if (isShown && ++count <= LISTED_KEYS_MAX && keyBytes < RESULT_KEY_BYTES_MAX) {
         const changed = changedKey(view, version);
         keys.push(changed);
@@ -105,19 +110,25 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
       if (view.spend(1)) yield;
     }
 
-    if (count > 0) revisions.push(changedRevision(view, revision, count, keys));
+    const [change = 'changed'] = kinds.size === 1 ? kinds : [];
+    if (count > 0) revisions.push({ ...authorshipOf(view, revision), count, change, keys });
   }
   return { revisions, next: undefined };
 }
 
-function changedRevision(view: BrowseView, revision: number, count: number, keys: ChangedKey[]): ChangedRevision {
-  return { revision, user: view.userOf(revision), dateMs: view.dates.dateOf(revision), count, keys };
+function authorshipOf(view: BrowseView, revision: number): Pick<ChangedRevision, 'revision' | 'user' | 'dateMs'> {
+  return { revision, user: view.userOf(revision), dateMs: view.dates.dateOf(revision) };
 }
 
-function changedKey({ keyspace: { record, versions } }: BrowseView, version: Version): ChangedKey {
+function kindOf({ keyspace: { record } }: BrowseView, version: Version): ChangedKey['change'] {
   record.read(version);
-  const change = isTombstone(version) ? 'deleted' : record.version === 1 ? 'created' : 'changed';
-  return { key: versions.key(version), change, bytes: record.valueLength };
+  return isTombstone(version) ? 'deleted' : record.version === 1 ? 'created' : 'changed';
+}
+
+function changedKey(view: BrowseView, version: Version): ChangedKey {
+  const { record, versions } = view.keyspace;
+  record.read(version);
+  return { key: versions.key(version), change: kindOf(view, version), bytes: record.valueLength };
 }
 
 export interface DifferenceQuery extends BrowseBounds {
@@ -135,6 +146,8 @@ export interface Difference {
   readonly key: Key;
   readonly left: KeyValue | undefined;
   readonly right: KeyValue | undefined;
+  /** The key's newest version, which may be a tombstone. It is valid for as long as the view. */
+  readonly head: Version;
 }
 
 export interface Differences {
@@ -199,5 +212,5 @@ function* differenceOf(view: BrowseView, head: Version, query: Comparison): Incr
     view.work += left.value.length / BYTES_PER_WORK;
     if ((view.platform.compare ?? compareBytes)(left.value, right.value) === 0) return undefined;
   }
-  return { key: view.keyspace.versions.key(head), left, right };
+  return { key: view.keyspace.versions.key(head), left, right, head };
 }

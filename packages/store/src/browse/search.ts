@@ -39,7 +39,7 @@ export interface Match {
 
 export interface Hit {
   readonly keyValue: KeyValue;
-  /** The first match in the key, after the prefix. */
+  /** The first match in the key that ends after the prefix. */
   readonly inKey: Match | undefined;
   readonly inValue: Match | undefined;
 }
@@ -55,6 +55,8 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
   const { prefix, revision, inKeys, inValues } = query;
   const { record, versions } = view.keyspace;
   const finder = new TextMatcher(view, query.text);
+  // A match within the prefix would make every key a hit. A key's full name begins there, though.
+  const keyStart = Math.max(0, prefix.length + 1 - encodeURIComponent(query.text).replaceAll(/%../g, '.').length);
   const hits: Hit[] = [];
   let [searched, keyBytes] = [0, 0];
 
@@ -67,8 +69,7 @@ export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<H
       let inValue: Match | undefined;
       if (inKeys) {
         const key = versions.key(version);
-        inKey =
-          key.length <= WINDOW_BYTES ? finder.find(key, prefix.length) : yield* finder.findInLong(key, prefix.length);
+        inKey = key.length <= WINDOW_BYTES ? finder.find(key, keyStart) : yield* finder.findInLong(key, keyStart);
       }
 
       if (inValues) {

@@ -204,7 +204,7 @@ test('a search finds the readable keys whose name or value contains the text', (
         hits.map(({ keyValue, inKey, inValue }) => [keyValue.key, inKey?.start ?? -1, inValue?.start ?? -1]),
       ),
       all
-        .map(([name, { value }]) => [name, find(name, prefix.length), find(value, 0)])
+        .map(([name, { value }]) => [name, find(name, prefix.length + 1 - sought.length), find(value, 0)])
         .filter(([, a, b]) => a !== -1 || b !== -1),
     );
     assert.equal(

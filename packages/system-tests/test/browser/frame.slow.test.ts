@@ -113,6 +113,7 @@ browserTest(
     await page.getByRole('combobox', { name: 'Find pages' }).fill('palette/d');
     for (const [option, key] of [
       ['palette/deep/', 'Tab'],
+      ['palette/deep/', 'ArrowDown'],
       ['palette/deep/key', 'Enter'],
     ] as const) {
       await page.getByRole('option', { name: option, exact: true, selected: true }).waitFor();

@@ -1,37 +1,10 @@
 /** Keys and History in a browser. */
 import assert from 'node:assert/strict';
-import type { ClientStore } from '@quorate/client';
-import { waitUntil } from '@quorate/testkit';
-import type { Locator } from 'playwright-core';
-import { browserTest, checkAccessibility, type Page, screenshot } from './harness.js';
-
-function button(page: Page | Locator, name: string): Locator {
-  return page.getByRole('button', { name, exact: true });
-}
-
-function row(page: Page, text: string): Locator {
-  return page.getByRole('row').filter({ hasText: text });
-}
-
-function editor(page: Page): Locator {
-  return page.getByRole('textbox', { name: 'Value', exact: true });
-}
+import { browserTest, checkAccessibility, screenshot } from './harness.js';
+import { button, editor, fill, holds, row, save } from './keys-support.js';
 
 function json(port: number): string {
   return `{"id":12345678901234567890,"rate":1.50,"port":${port}}`;
-}
-
-async function fill(store: ClientStore, values: Readonly<Record<string, string | Buffer>>): Promise<void> {
-  await Promise.all(Object.entries(values).map(([key, value]) => store.kv.put(key, value)));
-}
-
-async function holds(store: ClientStore, key: string, expected: string | undefined): Promise<void> {
-  await waitUntil(async () => (await store.kv.get(key))?.value.toString() === expected, `${key} has its value`);
-}
-
-async function save(page: Page, text: string): Promise<void> {
-  await editor(page).fill(text);
-  await button(page, 'Save…').click();
 }
 
 browserTest('the folder and search views list keys, update live, and escape HTML', async ({ store, open }) => {

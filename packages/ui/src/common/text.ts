@@ -15,6 +15,9 @@ export interface TextPiece {
 
 /** Matches controls, direction marks, invisible characters, unusual spaces, and a space at either end. */
 const INVISIBLE_CHARACTER = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|^ | $)/u;
+/** Also matches the characters that Unicode composes or replaces, such as the accent that follows the e of an é. */
+const INVISIBLE_OR_COMPOSING =
+  /((?! )[\p{C}\p{Z}\p{DI}\u2800\p{M}\u1160-\u11ff\u2126\u212a\u212b\uf900-\ufaff]|^ | $)/u;
 const NAMED_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 export function fromBase64(base64: string): Uint8Array {
@@ -43,8 +46,10 @@ function escapeOf(character: string): string {
 export function piecesOf(shown: TextOrBytes): TextPiece[] {
   const text = typeof shown === 'string' ? shown : shown.text;
   const isText = text !== undefined;
+  // Text that is not in the usual, composed form would look like another key that is.
+  const escapes = text === text?.normalize() ? INVISIBLE_CHARACTER : INVISIBLE_OR_COMPOSING;
   // split() puts each match at an odd index.
-  const parts = isText ? text.split(INVISIBLE_CHARACTER) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
+  const parts = isText ? text.split(escapes) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
   const escaped = isText ? escapeOf : (byte: string): string => byteEscape(byte.charCodeAt(0));
   return parts
     .map((part, at) => (at % 2 === 0 ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true }))

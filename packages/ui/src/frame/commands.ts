@@ -63,7 +63,8 @@ function lastTimeAt(hours: number, minutes: number, seconds: number): number {
 function timeTravelCommands(text: string): PaletteCommand[] {
   const { page, params } = route.value;
   const travel = (title: string, to: object): PaletteCommand[] => {
-    const keyParams = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
+    const { prefix, prefix64, key, key64 } = params;
+    const keyParams = page === 'keys' || page === 'history' ? { prefix, prefix64, key, key64 } : {};
     return [{ group: 'Go back in time', icon: 'history', title, run: () => navigate('keys', { ...keyParams, ...to }) }];
   };
   if (/^@[1-9]\d{0,14}$/.test(text)) {
@@ -98,6 +99,11 @@ export function commandsFor(text: string): PaletteCommand[] {
 
 const KEYS_MAX = 8;
 
+export function folderCommand(title: string): PaletteCommand {
+  const run = (): void => navigate('keys', { prefix: title });
+  return { group: 'Keys', icon: 'folder', title, isKey: true, completion: title, run };
+}
+
 /** Returns the folders and keys that begin with the text. */
 export async function keysFor(text: string, signal: AbortSignal): Promise<PaletteCommand[]> {
   const { children } = await call('keys/children', { prefix: text, separators: ['/'], limit: KEYS_MAX }, signal);
@@ -106,8 +112,9 @@ export async function keysFor(text: string, signal: AbortSignal): Promise<Palett
     const isFolder = 'prefix' in child;
     const title = (isFolder ? child.prefix : child.key).text;
     if (title === undefined) return [];
-    const run = (): void => navigate('keys', isFolder ? { prefix: title } : { prefix: folder, key: title });
-    return { group: 'Keys', icon: isFolder ? 'folder' : 'key', title, isKey: true, completion: title, run };
+    if (isFolder) return folderCommand(title);
+    const run = (): void => navigate('keys', { prefix: folder, key: title });
+    return { group: 'Keys', icon: 'key', title, isKey: true, completion: title, run };
   });
 }
 

@@ -3,7 +3,7 @@ import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { useResource } from '../common/resource.js';
 import { Icon, KeyText, Modal, runWithErrorToast } from '../kit/index.js';
-import { commandsFor, keysFor, type PaletteCommand, searchFor } from './commands.js';
+import { commandsFor, folderCommand, keysFor, type PaletteCommand, searchFor } from './commands.js';
 import { closeOverlay } from './overlay.js';
 
 function choose(command: PaletteCommand): void {
@@ -18,7 +18,10 @@ function useCommands(text: string): PaletteCommand[] {
   });
   if (text === '') return commandsFor(text);
   // The keys for the previous text stay while they still match, so that the list does not flicker.
-  return [...commandsFor(text), ...(keys.data ?? []).filter(({ title }) => title.startsWith(text)), searchFor(text)];
+  const found = (keys.data ?? []).filter(
+    ({ title, icon }) => title.startsWith(text) && (title !== text || icon === 'key'),
+  );
+  return [...commandsFor(text), ...(text.endsWith('/') ? [folderCommand(text)] : []), ...found, searchFor(text)];
 }
 
 function Hints(): VNode {
@@ -54,10 +57,11 @@ export function Palette(): VNode {
   const press = (event: KeyboardEvent): void => {
     const command = commands[active];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    const completion = commands.slice(active).find((one) => one.completion !== text)?.completion;
     if (command === undefined || event.isComposing) return;
     if (step !== undefined) setPosition((active + step + commands.length) % commands.length);
     else if (event.key === 'Enter') choose(command);
-    else if (event.key === 'Tab' && command.completion !== undefined) type(command.completion);
+    else if (event.key === 'Tab' && completion !== undefined) type(completion);
     else return;
     event.preventDefault();
   };
@@ -82,7 +86,7 @@ export function Palette(): VNode {
       </div>
       <div id="commands" role="listbox" aria-label="Results" hidden={commands.length === 0}>
         {commands.map((command, at) => (
-          <Fragment key={`${command.group} ${command.title}`}>
+          <Fragment key={`${command.group} ${command.icon} ${command.title}`}>
             {command.group !== commands[at - 1]?.group && (
               <p class="label" aria-hidden="true">
                 {command.group}

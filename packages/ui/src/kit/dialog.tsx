@@ -23,7 +23,7 @@ export function Modal(props: {
     return () => dialog?.close();
   }, []);
 
-  // The browser may close the dialog in spite of preventDefault(), so always call onClose().
+  // The browser may close the dialog in spite of preventDefault(). If onClose() keeps it, it is then opened again.
   const cancel = (event: Event): void => {
     if (event.target !== element.current) return;
     event.preventDefault();
@@ -37,6 +37,7 @@ export function Modal(props: {
       aria-label={props.label}
       aria-labelledby={props.labelledBy}
       onCancel={cancel}
+      onClose={() => element.current?.showModal()}
       onMouseDown={props.closesOutside ? cancel : undefined}
     >
       {props.children}
@@ -57,13 +58,31 @@ export interface DialogProps {
   readonly writes?: boolean | undefined;
   readonly disabled?: boolean | undefined;
   readonly wide?: boolean | undefined;
+  /** Content that stays in view above the buttons, as an error does. */
+  readonly notice?: ComponentChildren;
+  /** Whether the user has typed something, which Escape discards only after a question. */
+  readonly isDirty?: boolean | undefined;
+}
+
+function DiscardQuestion({ onDiscard }: { readonly onDiscard: () => void }): VNode {
+  const discard = (
+    <Button small onClick={onDiscard}>
+      Discard
+    </Button>
+  );
+  return (
+    <div role="alert">
+      <Notice tone="warn" title="Discard what you have typed?" actions={discard} />
+    </div>
+  );
 }
 
 export function Dialog(props: DialogProps): VNode {
-  const { title, children, onClose, action, onAction, danger, writes = true, disabled, wide } = props;
+  const { title, children, onClose, action, onAction, danger, writes = true, disabled, wide, notice, isDirty } = props;
   const id = useId();
   const form = useRef<HTMLFormElement>(null);
   const [isBusy, setBusy] = useState(false);
+  const [isLeaving, setLeaving] = useState(false);
   const [error, setError] = useState<string | undefined>(undefined);
 
   // The first field gets the focus. Without a field, Enter confirms, unless the action destroys something.
@@ -74,6 +93,7 @@ export function Dialog(props: DialogProps): VNode {
 
   const submit = async (): Promise<void> => {
     setBusy(true);
+    setLeaving(false);
     setError(undefined);
     try {
       await onAction?.();
@@ -91,7 +111,7 @@ export function Dialog(props: DialogProps): VNode {
       class={wide ? 'dialog wide' : 'dialog'}
       labelledBy={id}
       closesOutside={action === undefined}
-      onClose={onClose}
+      onClose={isDirty ? () => setLeaving(true) : onClose}
     >
       <form
         ref={form}
@@ -104,9 +124,11 @@ export function Dialog(props: DialogProps): VNode {
         <div class="dialog-body stack" tabIndex={0}>
           {children}
         </div>
-        {error && (
-          <div class="dialog-error" tabIndex={0}>
-            <Notice tone="bad">{error}</Notice>
+        {(error || notice || isLeaving) && (
+          <div class="dialog-notices stack" tabIndex={0}>
+            {isLeaving && <DiscardQuestion onDiscard={onClose} />}
+            {error && <Notice tone="bad">{error}</Notice>}
+            {notice}
           </div>
         )}
         <footer>

@@ -1,7 +1,7 @@
 /** Short messages below the page: what an action did, with a way to undo it, or why it failed. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { isTransient, messageOf } from '../common/calls.js';
 import { Icon } from './icon.js';
 
@@ -85,6 +85,8 @@ function Message({ id, text, undo, isError = false }: Toast): VNode {
 }
 
 export function Toasts(): VNode {
+  // An action of the previous user may have ended while the login form was shown.
+  useLayoutEffect(clearToasts, []);
   return (
     <div class="toasts" role="status" aria-atomic="false">
       {toasts.value.map((one) => (

@@ -69,6 +69,8 @@ export interface Change extends Authorship {
   readonly revision: number;
   /** Number of changed keys, of which `keys` has the first few. */
   readonly count: number;
+  /** The kind that all these changes share, or `changed` if they differ. */
+  readonly change: ChangeKind;
   readonly keys: readonly { readonly key: JsonBytes; readonly change: ChangeKind; readonly bytes: number }[];
 }
 
@@ -91,7 +93,17 @@ export type RestoreRequest = Scope & {
   readonly dropsLeases?: boolean | undefined;
 };
 
+/** Keys that were written after the revision that the user saw. `keys` has the first few. */
+export interface NewerKeys {
+  readonly count: number;
+  readonly keys: readonly JsonBytes[];
+}
+
 export interface RestorePreview extends ReadableRevisions {
+  /** The keys that stay, because they were written after `seenRevision`. No other field includes them. */
+  readonly newer?: NewerKeys | undefined;
+  /** Whether the replaced values may not fit into the history. */
+  readonly isFinal: boolean;
   /** The first differences, from the latest revision to the restored one. */
   readonly differences: readonly Difference[];
   readonly counts: Readonly<Record<ChangeKind, number>>;
@@ -116,6 +128,11 @@ interface Paged {
 interface AtRevision {
   /** Default: the latest. */
   readonly revision?: number | undefined;
+}
+
+interface Undoable {
+  /** The preview's figure, if the user was promised an undo. Nothing is deleted if the history has less room. */
+  readonly historyBytes?: number | undefined;
 }
 
 export interface ListPage extends ReadableRevisions {
@@ -148,17 +165,36 @@ export type KeysCalls = {
   };
   /** `ifRevision` is the key's `modRevision`, or 0 for a new key. An existing key keeps its lease or TTL. */
   'keys/put': {
-    request: { readonly key: BytesArgument; readonly value: BytesArgument; readonly ifRevision: number };
+    request: {
+      readonly key: BytesArgument;
+      readonly value: BytesArgument;
+      readonly ifRevision: number;
+      /** Refuses a key that was written after this revision, even if it has been deleted again. */
+      readonly seenRevision?: number | undefined;
+    };
     response: { readonly revision: number };
+  };
+  /** Measures a deletion. `keys`, `skipped` and `historyBytes` of successive calls add up. */
+  'keys/delete-preview': {
+    request: Scope & { readonly from?: BytesArgument | undefined };
+    response: ListPage & {
+      readonly keys: number;
+      /** Number of keys that a restore would skip. */
+      readonly skipped: number;
+      /** Upper bound on the bytes that the deletion adds to the history. */
+      readonly historyBytes: number;
+      /** Bytes that the history can take without a compaction. Missing if there is no limit. */
+      readonly roomBytes?: number | undefined;
+    };
   };
   /** Deletes all of the keys or none. */
   'keys/delete': {
-    request: { readonly keys: readonly { readonly key: BytesArgument; readonly ifRevision: number }[] };
+    request: Undoable & { readonly keys: readonly { readonly key: BytesArgument; readonly ifRevision: number }[] };
     response: { readonly revision: number; readonly deleted: number };
   };
   /** Deletes nothing if a key below the prefix was written after `seenRevision`. */
   'keys/delete-prefix': {
-    request: { readonly prefix: BytesArgument; readonly seenRevision: number };
+    request: Undoable & { readonly prefix: BytesArgument; readonly seenRevision: number };
     response: { readonly revision: number; readonly deleted: number };
   };
   /** Lists revisions, newest first. */
@@ -185,13 +221,23 @@ export type KeysCalls = {
     request: RestoreRequest & { readonly seenRevision?: number | undefined };
     response: RestorePreview;
   };
-  /** Makes one transaction, which fails if one of its keys has changed since `seenRevision`, the preview's `latest`. */
+  /**
+   * Makes one transaction. A key that was written after `seenRevision`, the preview's `latest`, is a conflict whose
+   * details are NewerKeys, unless the key already has the value to restore. With `keepsNewer`, such a key stays.
+   */
   'keys/restore': {
-    request: RestoreRequest & { readonly seenRevision: number; readonly from?: BytesArgument | undefined };
+    request: RestoreRequest & {
+      readonly seenRevision: number;
+      readonly keepsNewer?: boolean | undefined;
+      readonly from?: BytesArgument | undefined;
+    };
     response: {
       readonly revision: number;
       readonly restored: number;
       readonly skipped: number;
+      /** Number of keys that already had the value to restore, if there are any. */
+      readonly alreadyRestored?: number | undefined;
+      readonly newer?: NewerKeys | undefined;
       readonly next?: JsonBytes | undefined;
     };
   };

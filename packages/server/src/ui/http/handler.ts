@@ -24,6 +24,11 @@ export const BODY_BYTES_MAX: Readonly<Record<PageCall['kind'], number>> = {
   write: 4096 * KIBIBYTE,
 };
 
+/** Returns the kind whose limits apply. A read that names a very long key counts as a write, of which few run at once. */
+export function limitsOf(kind: PageCall['kind'], { incoming }: PageExchange): PageCall['kind'] {
+  return kind === 'read' && Number(incoming.headers['content-length']) > BODY_BYTES_MAX.read ? 'write' : kind;
+}
+
 /** Executes a call and responds, or throws. */
 export type Responder = (name: string, exchange: PageExchange) => Promise<void>;
 

@@ -5,19 +5,20 @@
  * key with that revision. So it never overwrites a change that the user has not seen. Differences that do not fit into
  * one transaction take several steps, each with a call of its own (restore-steps.ts).
  */
-import { dueMsOf, ttlMsUntil } from '@quorate/api/internal';
+import { ttlMsUntil } from '@quorate/api/internal';
 import { updateOf } from '@quorate/replica/serving';
-import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
+import { type Compare, type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
 import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import { hasRecipePrefix, reasonToSkip } from '../../common/undo-rules.js';
 import { checks } from '../common/arguments.js';
-import { type PageCallTable, read, write } from '../common/call.js';
-import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
+import { type PageCallContext, type PageCallTable, read, write } from '../common/call.js';
+import { conflict } from '../common/errors.js';
+import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, shape } from './arguments.js';
 import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { inRestoreOrder } from './restore-order.js';
-import { RestoreSteps } from './restore-steps.js';
+import { deletedDelayOf, isSkipped, newerKeysOf, type RestoreRequest, stateOf } from './restore-rules.js';
+import { historyRoomOf, RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, modRevisionEquals, transact } from './writes.js';
 
@@ -25,43 +26,9 @@ import { deletionOf, modRevisionEquals, transact } from './writes.js';
 const SCAN_STEPS_MAX = 100;
 const SCAN_WORK_MAX = 5 * WORK_MAX;
 
+const CHANGED = 'a key has changed since the preview, so it was not overwritten';
+
 const RESTORE_ARGUMENTS = { ...SCOPE, revision, dropsLeases: checks.optional(checks.flag) };
-
-interface RestoreRequest extends Scope {
-  readonly revision: number;
-  readonly seenRevision?: number | undefined;
-  readonly dropsLeases?: boolean | undefined;
-}
-
-/**
- * If the difference is a job's deleted delay key, returns the job's due time. That key sorts before its job, so no step
- * restores the job without its delay.
- */
-function deletedDelayOf({ left, right }: Difference): number | undefined {
-  return left === undefined && right !== undefined ? dueMsOf(right) : undefined;
-}
-
-/**
- * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is
- * restored without the lease.
- */
-function isSkipped({ prefix, dropsLeases }: RestoreRequest, difference: Difference): boolean {
-  const { key, left, right } = difference;
-  const dueMs = deletedDelayOf(difference);
-  // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
-  if (dueMs !== undefined) return dueMs <= Date.now();
-  // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a
-  // saved value.
-  if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
-
-  const reason = reasonToSkip({
-    // Without a prefix, the user has named each key.
-    isRecord: hasRecipePrefix(key) && !hasRecipePrefix(prefix ?? key),
-    hadLease: dropsLeases !== true && (right?.lease ?? NO_LEASE) !== NO_LEASE,
-    hasLease: (left?.lease ?? NO_LEASE) !== NO_LEASE,
-  });
-  return reason !== undefined;
-}
 
 /** In each difference, `left` is the state that the user saw, and `right` the state to restore. */
 function visit(
@@ -92,7 +59,7 @@ function* scanChanges(
   const workMax = view.work + SCAN_WORK_MAX;
   const next = yield* visit(view, restore, first, {
     visit: (one) => {
-      if (!isSkipped(restore, one)) steps.add(one);
+      if (stateOf(view, restore, one) === 'due') steps.add(one);
       onDifference?.(one);
       return true;
     },
@@ -111,6 +78,58 @@ function operationOf(difference: Difference): Operation {
   return putOf(key, right.value, lifetime);
 }
 
+function compareOf({ key, left }: Difference): Compare {
+  return modRevisionEquals(key, left?.modRevision ?? 0);
+}
+
+/** Gives a write its own condition, so that a key that is written at the last moment holds up no other key. */
+function ifUnchanged(change: Difference): Operation {
+  return { kind: 'txn', compares: [compareOf(change)], success: [operationOf(change)], failure: [] };
+}
+
+/** Finds the writes of the step that begins at `given.from`. */
+function* planStep(
+  view: BrowseView,
+  given: RestoreRequest & { readonly from: Key; readonly keepsNewer?: boolean | undefined },
+  context: PageCallContext,
+): IncrementalTask<{ changes: Difference[]; skipped: number; done: number; newer: Set<Key>; next: Key | undefined }> {
+  const steps = new RestoreSteps();
+  const step = { changes: [] as Difference[], skipped: 0, done: 0, newer: new Set<Key>() };
+  // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
+  const next = yield* visit(view, given, given.from, {
+    visit: (one) => {
+      const state = stateOf(view, given, one);
+      if (state === 'skipped' || state === 'done') step[state]++;
+      if (state === 'newer') step.newer.add(one.key);
+      if (state === 'due') steps.add(one);
+      if (state === 'due' && steps.count === 1) step.changes.push(one);
+      return steps.count <= 1;
+    },
+    shouldStop: () => false,
+  });
+
+  // A key that was right in the preview may be wrong by now. Here and below, the first step checks for all steps, so
+  // that a refusal comes before any write. Each later step checks only its own keys.
+  if (given.keepsNewer !== true) {
+    yield* visit(view, { ...given, seenRevision: view.revision }, given.from, {
+      visit: (one) => {
+        if (stateOf(view, given, one) === 'newer') step.newer.add(one.key);
+        return given.from === '' || next === undefined || one.key < next;
+      },
+      shouldStop: () => false,
+    });
+    if (step.newer.size > 0) throw conflict(CHANGED, newerKeysOf(step.newer));
+  }
+
+  if (given.from === '' && next !== undefined) {
+    const all = new RestoreSteps();
+    yield* scanChanges(view, given, '', all);
+    all.requireHistoryCapacity(context, given.revision);
+  }
+  steps.requireHistoryCapacity(context, given.revision);
+  return { ...step, next };
+}
+
 export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
   'keys/restore-preview': read(
     shape({ ...RESTORE_ARGUMENTS, seenRevision: checks.optional(revision) }),
@@ -118,16 +137,17 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
       browse(context, function* (view) {
         const counts = { created: 0, changed: 0, deleted: 0 };
         const shown: Difference[] = [];
+        const newer = new Set<Key>();
         const withChoice = { ...given, dropsLeases: true };
         const withoutChoice = { ...given, dropsLeases: false };
         const steps = new RestoreSteps();
         let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
 
         const isMore = yield* scanChanges(view, given, '', steps, (one) => {
-          if (isSkipped(withChoice, one)) {
-            leftAlone++;
-            return;
-          }
+          const state = stateOf(view, withChoice, one);
+          if (state === 'skipped') leftAlone++;
+          if (state === 'newer') newer.add(one.key);
+          if (state !== 'due') return;
 
           const { key, left, right } = one;
           if (!isSkipped(given, one)) {
@@ -140,47 +160,42 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
 
         steps.requireHistoryCapacity(context, given.revision);
         const differences = yield* rowsOf(view, shown, differenceRow);
-        return { differences, counts, leaseGone, leftAlone, steps: steps.count, isMore };
+        const isFinal = steps.growthBytes > (historyRoomOf(context) ?? Number.POSITIVE_INFINITY);
+        return {
+          differences,
+          counts,
+          leaseGone,
+          leftAlone,
+          newer: newerKeysOf(newer),
+          steps: steps.count,
+          isMore,
+          isFinal,
+        };
       }),
     { isSlow: true },
   ),
 
-  'keys/restore': write(shape({ ...RESTORE_ARGUMENTS, seenRevision: revision, from }), async (given, context) => {
-    const { changes, skipped, next, operations, latest } = await browse(context, function* (view) {
-      const steps = new RestoreSteps();
-      const step = { changes: [] as Difference[], skipped: 0 };
-      // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
-      const following = yield* visit(view, given, given.from, {
-        visit: (one) => {
-          if (isSkipped(given, one)) step.skipped++;
-          else {
-            steps.add(one);
-            if (steps.count === 1) step.changes.push(one);
-          }
-          return steps.count <= 1;
-        },
-        shouldStop: () => false,
-      });
+  'keys/restore': write(
+    shape({ ...RESTORE_ARGUMENTS, seenRevision: revision, keepsNewer: checks.optional(checks.flag), from }),
+    async (given, context) => {
+      const { changes, skipped, done, newer, next, latest } = await browse(context, (view) =>
+        planStep(view, given, context),
+      );
+      const [compares, operations] =
+        given.keepsNewer === true ? [[], changes.map(ifUnchanged)] : [changes.map(compareOf), changes.map(operationOf)];
+      const result = changes.length === 0 ? undefined : await transact(context, compares, operations, CHANGED);
 
-      // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each
-      // later step checks only its own write.
-      if (given.from === '' && following !== undefined) {
-        const all = new RestoreSteps();
-        yield* scanChanges(view, given, '', all);
-        all.requireHistoryCapacity(context, given.revision);
-      }
-      steps.requireHistoryCapacity(context, given.revision);
-      return { ...step, next: following, operations: step.changes.map(operationOf) };
-    });
-
-    const compares = changes.map(({ key, left }) => modRevisionEquals(key, left?.modRevision ?? 0));
-    const otherwise = 'a key was modified in the meantime, and that change would be lost';
-    const done = changes.length === 0 ? latest : (await transact(context, compares, operations, otherwise)).revision;
-    return {
-      revision: done,
-      restored: changes.length,
-      skipped,
-      next: optionalKey(next),
-    };
-  }),
+      const failures = result?.responses.map((one) => one.kind === 'txn' && !one.succeeded) ?? [];
+      const overtaken = changes.filter((_, at) => failures[at]);
+      for (const { key } of overtaken) newer.add(key);
+      return {
+        revision: result?.revision ?? latest,
+        restored: changes.length - overtaken.length,
+        skipped,
+        alreadyRestored: done || undefined,
+        newer: newerKeysOf(newer),
+        next: optionalKey(next),
+      };
+    },
+  ),
 };

@@ -1,14 +1,15 @@
-/** The calls that change keys. Each is one transaction, which fails unless the keys are as the user saw them. */
+/** Saves a key. Like every write of the page, that is a transaction which fails unless the key is as the user saw it. */
 
 import { QuorateError, type Result, type StoreResponse } from '@quorate/replica';
 import { storeError } from '@quorate/replica/serving';
 import { type Compare, type Key, type Operation, putOf, type TxnResponse } from '@quorate/store';
-import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { changesOfKey } from '@quorate/store/browse/changes';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { type PageCallContext, type PageCallTable, write } from '../common/call.js';
 import { conflict } from '../common/errors.js';
-import { KEYS_MAX, key, listOf, revision, shape } from './arguments.js';
+import { key, shape } from './arguments.js';
+import { browse, WORK_MAX } from './browsing.js';
 
 /** Condition that the key was last modified at `modRevision`. 0 means that the key does not exist. */
 export function modRevisionEquals(name: Key, modRevision: number): Compare {
@@ -38,47 +39,25 @@ export async function transact(
   return response;
 }
 
-function deletedBy(response: TxnResponse): { readonly revision: number; readonly deleted: number } {
-  const deleted = response.responses.reduce((sum, one) => sum + (one.kind === 'delete' ? one.deleted : 0), 0);
-  return { revision: response.revision, deleted };
-}
+export const WRITE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/put'>> = {
+  'keys/put': write(
+    shape({ key, value: bytesArgument, ifRevision: checks.count, seenRevision: checks.optional(checks.count) }),
+    async (given, context) => {
+      // The response to a new key is lost, a program consumes and deletes that key, and the user clicks again. No
+      // compare can tell that the key has existed, but the history can.
+      const after = given.seenRevision;
+      if (after !== undefined) {
+        const { revisions } = await browse(context, (view) =>
+          changesOfKey(view, given.key, { through: view.revision, after, limit: 1, workMax: WORK_MAX }),
+        );
+        if (revisions.length > 0) throw conflict('this key has been written since your first attempt: see its history');
+      }
 
-export const WRITE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/delete-prefix'>> = {
-  'keys/put': write(shape({ key, value: bytesArgument, ifRevision: checks.count }), async (given, context) => {
-    const exists = given.ifRevision > 0;
-    const put = putOf(given.key, given.value, { ignoreLease: exists });
-    const otherwise = exists ? 'the key has changed since it was read' : 'this key already exists';
-    return {
-      revision: (await transact(context, [modRevisionEquals(given.key, given.ifRevision)], [put], otherwise)).revision,
-    };
-  }),
-
-  'keys/delete': write(
-    shape({ keys: listOf(checks.record(shape({ key, ifRevision: revision })), 1, KEYS_MAX) }),
-    async ({ keys }, context) => {
-      const compares = keys.map((one) => modRevisionEquals(one.key, one.ifRevision));
-      const deletions = keys.map((one) => deletionOf(one.key));
-      return deletedBy(
-        await transact(context, compares, deletions, 'a key has changed since it was read, so nothing was deleted'),
-      );
-    },
-  ),
-
-  'keys/delete-prefix': write(
-    shape({ prefix: key, seenRevision: revision }),
-    async ({ prefix, seenRevision }, context) => {
-      const range = keyRangeOf(prefixInterval(prefix));
-      const operand = Math.min(seenRevision + 1, Number.MAX_SAFE_INTEGER);
-      const isUnchanged: Compare = { ...range, target: 'mod', result: 'less', operand };
-      const deletion = { kind: 'delete', ...range, returnPrevious: false } as const;
-      return deletedBy(
-        await transact(
-          context,
-          [isUnchanged],
-          [deletion],
-          'a key in this folder was modified in the meantime, so nothing was deleted',
-        ),
-      );
+      const exists = given.ifRevision > 0;
+      const put = putOf(given.key, given.value, { ignoreLease: exists });
+      const otherwise = exists ? 'the key has changed since it was read' : 'this key already exists';
+      const done = await transact(context, [modRevisionEquals(given.key, given.ifRevision)], [put], otherwise);
+      return { revision: done.revision };
     },
   ),
 };

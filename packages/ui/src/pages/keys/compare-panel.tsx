@@ -3,14 +3,14 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { call, type PageResponseOf } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
-import { useResource } from '../../common/resource.js';
+import { useCall, useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
-import { AllDone, Button, Field, Loaded, Panel } from '../../kit/index.js';
+import { AllDone, Button, Field, Loaded, Panel, PropertyList } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Difference } from '../../protocol/keys.js';
 import { toArgument } from './bytes.js';
 import { Differences } from './differences.js';
-import { atRevision, type KeyOrPrefix, scopeOf } from './parts.js';
+import { Author, atRevision, ChangeTime, type KeyOrPrefix, scopeOf, subjectOf } from './parts.js';
 import { type Restore, RestoreDialog } from './restore-dialog.js';
 
 const PAGE_KEYS = 200;
@@ -103,6 +103,8 @@ export function ComparePanel({
 }): VNode {
   const [restore, setRestore] = useState<Restore | undefined>(undefined);
   const isOne = after === before + 1;
+  const request = isOne ? { ...subjectOf(place), through: after, after: before } : undefined;
+  const change = useCall('keys/changes', request).data?.changes[0];
 
   const footer = (
     <>
@@ -123,6 +125,7 @@ export function ComparePanel({
       footer={footer}
       onClose={() => setParams({ before: undefined, after: undefined })}
     >
+      {change && <PropertyList facts={{ By: <Author {...change} />, When: <ChangeTime {...change} /> }} />}
       <div class="keys-sides">
         <RevisionField label="From revision" name="before" value={before} />
         <RevisionField label="To revision" name="after" value={after} />

@@ -1,6 +1,7 @@
 /** Shows a value as text, JSON or hex, and reads it back. */
 import { fromBase64 } from '../../common/text.js';
 import type { JsonBytes } from '../../protocol/common.js';
+import { blocksOf, DIFF_MS_MAX } from './blocks.js';
 
 export type Format = 'text' | 'json' | 'hex';
 
@@ -8,7 +9,9 @@ export type Format = 'text' | 'json' | 'hex';
 export const LARGE_VALUE_LENGTH = 100_000;
 /** Depth from which JSON is indented no further, so that a deeply nested value does not grow quadratically. */
 const DEPTH_MAX = 20;
-const TOKEN = /"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|[^\s"[\]{},:]+/g;
+/** Matches a token of JSON. A bracket includes the spaces on its inner side, and a comma or colon those on both. */
+const TOKEN = /"(?:[^"\\]|\\.)*"|\[\s*\]?|\{\s*\}?|\s*[\]}]|\s*[,:]\s*|[^\s"[\]{},:]+/g;
+const PUNCTUATION = /^[\s[\]{},:]/;
 
 export function jsonError(text: string): string | undefined {
   try {
@@ -20,12 +23,44 @@ export function jsonError(text: string): string | undefined {
 }
 
 /** Splits valid JSON. Parsing and printing it instead would round large numbers, and reorder or drop members. */
-function tokensOf(json: string): string[] {
-  return (json.match(TOKEN) ?? []).map((token) => (token.startsWith('"') ? token : token.replace(/\s+/, '')));
+function spacedTokensOf(json: string): string[] {
+  return json.trim().match(TOKEN) ?? [];
 }
 
-export function compactJson(json: string): string {
-  return tokensOf(json).join('');
+function bare(token: string): string {
+  return PUNCTUATION.test(token) ? token.replaceAll(/\s/g, '') : token;
+}
+
+function tokensOf(json: string): string[] {
+  return spacedTokensOf(json).map(bare);
+}
+
+function shapeOf(tokens: readonly string[]): string[] {
+  return tokens.map((token) => (PUNCTUATION.test(token) ? token : 'value'));
+}
+
+/** Returns `edited` with the spaces of `source`. New punctuation is spaced like the first of its kind in `source`. */
+export function withSpacingOf(source: string, edited: string): string {
+  const spaced = spacedTokensOf(source);
+  const [before, after] = [spaced.map(bare), tokensOf(edited)];
+  const models = new Map(spaced.toReversed().map((token) => [bare(token), token]));
+  if (!models.has(',') && models.get(':')?.endsWith(' ')) models.set(',', ', ');
+
+  // If only names and values differ, each token keeps its place. A diff could match up equal values in other places.
+  const blocks =
+    shapeOf(before).join(' ') === shapeOf(after).join(' ')
+      ? [{ kind: 'same', items: after }]
+      : blocksOf(before, after, Date.now() + DIFF_MS_MAX);
+  let next = 0;
+  const tokens = blocks.flatMap(({ kind, items }) => {
+    if (kind === 'added') return items.map((token) => models.get(token) ?? token);
+    const old = spaced.slice(next, next + items.length);
+    next += items.length;
+    return kind === 'removed' ? [] : items.map((token, at) => (PUNCTUATION.test(token) ? old[at] : token));
+  });
+  return (
+    source.slice(0, source.length - source.trimStart().length) + tokens.join('') + source.slice(source.trimEnd().length)
+  );
 }
 
 export function indentJson(json: string): string {
@@ -53,9 +88,14 @@ export function hexOf(bytes: Uint8Array): string {
     .trimEnd();
 }
 
-/** Shows the text inside a binary value, as `strings` does: each run of four or more printable ASCII characters. */
-export function printableOf(raw: string): string {
-  return (raw.slice(0, LARGE_VALUE_LENGTH).match(/[\t\n -~]{4,}/g) ?? [])
+export function isBinary({ text }: JsonBytes): boolean {
+  return text === undefined || /[^\P{Cc}\t\r\n]/u.test(text);
+}
+
+/** Shows the text inside a binary value, as `strings` does: each run of four or more printable characters. */
+export function printableOf(bytes: Uint8Array): string {
+  const text = new TextDecoder().decode(bytes.subarray(0, LARGE_VALUE_LENGTH));
+  return (text.match(/(?:[\t\n]|[^\p{C}\ufffd]){4,}/gu) ?? [])
     .map((run) => run.trim())
     .join('\n')
     .trim();
@@ -73,12 +113,13 @@ export function bytesOfHex(text: string): Uint8Array {
 }
 
 /** Returns the formats in which a value can be edited, the best first. */
-export function formatsOf({ text }: JsonBytes): readonly [Format, ...Format[]] {
+export function formatsOf(value: JsonBytes): readonly [Format, ...Format[]] {
+  const { text } = value;
   if (text === undefined) return ['hex'];
   if (text.length > LARGE_VALUE_LENGTH) return ['text', 'hex'];
   const isJson = jsonError(text) === undefined;
   if (isJson) return /^\s*[[{]/.test(text) ? ['json', 'text', 'hex'] : ['text', 'json', 'hex'];
-  return /[^\P{Cc}\t\r\n]/u.test(text) ? ['hex', 'text'] : ['text', 'json', 'hex'];
+  return isBinary(value) ? ['hex', 'text'] : ['text', 'json', 'hex'];
 }
 
 export function formatValue(value: JsonBytes, format: Format): string {

@@ -21,10 +21,10 @@ import {
   Table,
 } from '../../kit/index.js';
 import type { Change } from '../../protocol/keys.js';
-import { asParam, EMPTY_BYTES, numberParam, ofText, param, toArgument } from './bytes.js';
+import { asParam, EMPTY_BYTES, numberParam, ofText, param } from './bytes.js';
 import { ComparePanel } from './compare-panel.js';
 import { useLiveReload, useStableRows } from './live.js';
-import { Author, atRevision, ChangeTime, type KeyOrPrefix, Kind, paramsOf } from './parts.js';
+import { Author, atRevision, ChangeTime, type KeyOrPrefix, Kind, paramsOf, subjectOf } from './parts.js';
 import { BackInTime, PastRevisionBanner, usePastRevision } from './past.js';
 
 const PAGE_ROWS = 100;
@@ -32,8 +32,8 @@ const PAGE_ROWS = 100;
 type Changes = PageResponseOf<'keys/changes'> & { readonly scope: string };
 
 /** Loads the newest changes up to a revision. Later loads ask only for the revisions since the last. */
-function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined): Resource<Changes> {
-  const subject = key === undefined ? { prefix: toArgument(prefix) } : { key: toArgument(key) };
+function useChanges(place: KeyOrPrefix, revision: number | undefined): Resource<Changes> {
+  const subject = subjectOf(place);
   const scope = JSON.stringify([subject, revision]);
   const known = useMemo((): { changes?: Changes } => ({}), [scope]);
 
@@ -52,7 +52,10 @@ function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined):
       through = page.next;
       if (through !== undefined && found.length < PAGE_ROWS) continue;
 
-      const all = [...found, ...(old?.changes.filter((one) => key !== undefined || one.revision > page.oldest) ?? [])];
+      const all = [
+        ...found,
+        ...(old?.changes.filter((one) => place.key !== undefined || one.revision > page.oldest) ?? []),
+      ];
       const next = through ?? all[PAGE_ROWS]?.revision ?? old?.next;
       known.changes = { ...page, latest, changes: all.slice(0, PAGE_ROWS), next, scope };
       return known.changes;
@@ -64,18 +67,23 @@ function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined):
   return resource;
 }
 
-function Keys({ change: { keys, count } }: { readonly change: Change }): VNode {
+/** A narrow table has no columns for the author and the time, and shows them below the key. */
+function Keys({ change, hasUsers }: { readonly change: Change; readonly hasUsers: boolean }): VNode {
+  const { keys, count } = change;
   return (
-    <span class="keys-name">
-      {keys[0] && <KeyText value={keys[0].key} />}
-      {count > 1 && <Pill title={keys.map(({ key }) => visibleText(key)).join('\n')}>+{formatNumber(count - 1)}</Pill>}
-    </span>
+    <>
+      <span class="keys-name">
+        {keys[0] && <KeyText value={keys[0].key} />}
+        {count > 1 && (
+          <Pill title={keys.map(({ key }) => visibleText(key)).join('\n')}>+{formatNumber(count - 1)}</Pill>
+        )}
+      </span>
+      <span class="keys-authorship label">
+        {hasUsers && <Author {...change} />}
+        <ChangeTime {...change} />
+      </span>
+    </>
   );
-}
-
-function kindOf({ keys }: Change): VNode {
-  const kind = keys[0]?.change ?? 'changed';
-  return <Kind kind={keys.every(({ change }) => change === kind) ? kind : 'changed'} />;
 }
 
 function sizeOf({ keys: [first] }: Change): string {
@@ -86,8 +94,8 @@ function columnsOf(isOfKey: boolean, hasUsers: boolean): Column<Change>[] {
   const needs = isOfKey ? {} : ({ needs: 'medium' } as const);
   return [
     { title: 'Revision', width: 88, cell: ({ revision }) => formatNumber(revision) },
-    { title: 'Change', width: 96, cell: kindOf },
-    ...(isOfKey ? [] : [{ title: 'Keys', cell: (change: Change) => <Keys change={change} /> }]),
+    { title: 'Change', width: 96, cell: ({ change }) => <Kind kind={change} /> },
+    ...(isOfKey ? [] : [{ title: 'Keys', cell: (change: Change) => <Keys change={change} hasUsers={hasUsers} /> }]),
     ...(hasUsers
       ? [{ title: 'By', ...(!isOfKey && { width: 120 }), ...needs, cell: (change: Change) => <Author {...change} /> }]
       : []),
@@ -132,7 +140,7 @@ function ChangeTable(props: {
       <>
         {formatCount(rows.length, 'change')}
         <span class="grow" />
-        <Button small onClick={() => setParams({ revision: next })}>
+        <Button small repeats onClick={() => setParams({ revision: next })}>
           Older changes
         </Button>
       </>

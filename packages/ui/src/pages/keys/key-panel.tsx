@@ -1,7 +1,6 @@
 /** The panel of one key: its value, which can be edited, and its metadata. */
-import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
-import { useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { countedDownSince } from '../../common/clock.js';
 import { formatAge, formatNumber, formatSize } from '../../common/format.js';
@@ -25,8 +24,9 @@ import {
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
 import { asParam, EMPTY_BYTES, ofBytes, toArgument } from './bytes.js';
-import { deleteKeys } from './changes.js';
-import { formatsOf } from './formats.js';
+import { deleteKeys } from './deletions.js';
+import { type Draft, drafts, setDraft } from './drafts.js';
+import { errorIn, formatsOf } from './formats.js';
 import { useLiveReload } from './live.js';
 import { Author, atRevision, ChangeTime, samplesOf } from './parts.js';
 import { SaveDialog } from './save-dialog.js';
@@ -34,25 +34,6 @@ import { type Edit, editOf, ValueField, valueOf } from './value-field.js';
 
 /** Size of the largest command, which no value can exceed. */
 const FILE_BYTES_MAX = 1.5 * 1024 * 1024;
-
-interface Draft {
-  readonly base: KeyDetails;
-  readonly edit: Edit;
-}
-
-/** Unsaved edits by key. They outlast the panel, and end with the tab, so that no value is left on the disk. */
-export const drafts: { value: ReadonlyMap<string, Draft> } = signal(new Map());
-
-addEventListener('beforeunload', (event) => {
-  if (drafts.value.size > 0) event.preventDefault();
-});
-
-function setDraft(key: JsonBytes, draft: Draft | undefined): void {
-  const next = new Map(drafts.value);
-  if (draft === undefined) next.delete(key.base64);
-  else next.set(key.base64, draft);
-  drafts.value = next;
-}
 
 function Countdown({
   lease,
@@ -182,7 +163,7 @@ interface DraftProps {
   readonly found: KeyDetails | undefined;
 }
 
-/** Opens the save dialog for a value. Undefined at a past revision, where nothing can be saved. */
+/** Opens the save dialog for a value. Undefined if nothing can be saved, as at a past revision. */
 type OpenSaveDialog = ((value: JsonBytes) => void) | undefined;
 
 function MissingKey({ revision }: Pick<Props, 'revision'>): VNode {
@@ -256,6 +237,14 @@ export function KeyPanel({ name, revision }: Props): VNode {
   const [clean, onEdit] = useEdit(name, base, isPast);
   const review = (next: JsonBytes): void => setSaved(base && { base, value: next });
 
+  // The response to Save may be lost. The key then has the draft's value, and nothing is left to save.
+  useEffect(() => {
+    if (draft === undefined || errorIn(draft.edit.text, draft.edit.format) !== undefined) return;
+    if (found?.value?.base64 === valueOf(draft.edit).base64) setDraft(name, undefined);
+  }, [found?.modRevision]);
+
+  // Without the present value, a save could not show what it replaces.
+  const onSave = isPast || resource.data === undefined ? undefined : review;
   const actions = (
     <>
       {name.text !== undefined && <CopyButton text={name.text} label="Copy the key" />}
@@ -267,9 +256,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
     <Panel
       title={<KeyText value={name} wrap />}
       actions={actions}
-      footer={
-        <Footer name={name} found={isPast ? undefined : found} draft={draft} onSave={isPast ? undefined : review} />
-      }
+      footer={<Footer name={name} found={isPast ? undefined : found} draft={draft} onSave={onSave} />}
       onClose={() => setParams(asParam('key', undefined))}
     >
       <Loaded resource={resource}>
@@ -282,7 +269,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
                 onEdit={onEdit}
                 isDirty={draft !== undefined}
                 isReadOnly={isPast || session.value?.isReadOnly === true}
-                actions={<Tools name={name} value={value} onUpload={isPast ? undefined : review} />}
+                actions={<Tools name={name} value={value} onUpload={onSave} />}
               />
             )}
             {draft && <ConcurrentChangeNotice draft={draft} found={found} />}

@@ -8,8 +8,8 @@ import { Button, type Column, Flash, Icon, KeyText, Pill, Table, Time } from '..
 import type { JsonBytes } from '../../protocol/common.js';
 import type { FolderRow, SearchHit, Size } from '../../protocol/keys.js';
 import { asParam, ofRaw, param, rawOf } from './bytes.js';
-import { deleteKeys } from './changes.js';
-import { drafts } from './key-panel.js';
+import { deleteKeys } from './deletions.js';
+import { drafts } from './drafts.js';
 
 export type ListingRow = FolderRow | SearchHit;
 
@@ -79,7 +79,7 @@ function Name({
       {match ? (
         <span class="key short">
           {part(skipped, match.start)}
-          <mark>{part(match.start, match.end)}</mark>
+          <mark>{part(Math.max(skipped, match.start), match.end)}</mark>
           {part(match.end)}
         </span>
       ) : (
@@ -105,7 +105,6 @@ export interface KeyTableProps {
   readonly isPast: boolean;
   readonly empty: ComponentChildren;
   readonly footer: ComponentChildren;
-  readonly onDeleted?: () => unknown;
 }
 
 function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[] {
@@ -164,15 +163,13 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[]
 }
 
 export function KeyTable(props: KeyTableProps): VNode {
-  const { rows, gone, isPast, empty, footer, onDeleted } = props;
+  const { rows, gone, isPast, empty, footer } = props;
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
   const canSelect = (row: ListingRow): row is SearchHit => 'key' in row && !gone?.has(idOf(row));
   const selected = rows.filter(canSelect).filter((row) => chosen.has(idOf(row)));
 
   const remove = async (): Promise<void> => {
-    if (!(await deleteKeys(selected))) return;
-    choose(new Set());
-    onDeleted?.();
+    if (await deleteKeys(selected)) choose(new Set());
   };
   const actions = (
     <Button kind="danger" icon="trash" writes onClick={remove}>
@@ -207,7 +204,7 @@ export function Paging({ next }: { readonly next: JsonBytes | undefined }): VNod
         </Button>
       )}
       {next && (
-        <Button small onClick={() => setParams(asParam('from', next))}>
+        <Button small repeats onClick={() => setParams(asParam('from', next))}>
           Next page
         </Button>
       )}

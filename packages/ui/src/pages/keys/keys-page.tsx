@@ -20,10 +20,18 @@ import {
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { asParam, EMPTY_BYTES, ofRaw, ofText, param, rawOf } from './bytes.js';
-import { deleteFolder } from './changes.js';
+import { deleteFolder } from './deletions.js';
 import { KeyPanel } from './key-panel.js';
 import { idOf, KeyTable, type ListingRow, nameOf, Paging } from './key-table.js';
-import { type FolderListing, type ListingQuery, type SearchTarget, useFolder, useSearch, useSizes } from './listing.js';
+import {
+  type FolderListing,
+  isLive,
+  type ListingQuery,
+  type SearchTarget,
+  useFolder,
+  useSearch,
+  useSizes,
+} from './listing.js';
 import { type StableRows, useStableRows } from './live.js';
 import { NewKey } from './new-key.js';
 import { atRevision, samplesOf } from './parts.js';
@@ -130,14 +138,21 @@ function SearchTable({
   const resource = useSearch(listed, text, where);
   return (
     <Loaded resource={resource}>
-      {({ hits, searched, keys, next, isDone }) => {
-        const count = formatCount(searched, 'key');
+      {({ hits, searched, keys, next, isDone, latest }) => {
+        const isDated = listed.revision === undefined && !isLive(searched);
+        const count = formatCount(searched, 'key') + (isDated ? ` at ${atRevision(latest)}` : '');
         const progress = `Searching… ${formatNumber(searched)}${keys === undefined ? '' : ` of ${formatNumber(keys)}`} keys`;
+        const again = isDone && isDated && (
+          <Button small onClick={resource.reload}>
+            Search again
+          </Button>
+        );
         const footer = (
           <>
             <span role="status">
               {isDone ? `${formatCount(hits.length, 'hit')} in ${next ? 'the next ' : ''}${count}` : progress}
             </span>
+            {again}
             <Paging next={isDone ? next : undefined} />
           </>
         );
@@ -155,7 +170,6 @@ function SearchTable({
             isPast={listed.revision !== undefined}
             empty={empty}
             footer={footer}
-            onDeleted={resource.reload}
           />
         );
       }}
@@ -246,7 +260,7 @@ function Actions(
               label="Delete this folder"
               writes
               disabled={!keys}
-              onClick={() => deleteFolder(prefix, keys ?? 0, latest ?? 0)}
+              onClick={() => deleteFolder(prefix)}
             />
           )}
           <Button kind={param('key') ? undefined : 'primary'} icon="plus" writes onClick={onCreate}>

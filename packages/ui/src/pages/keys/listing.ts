@@ -11,11 +11,12 @@ import { toArgument } from './bytes.js';
 import { debounce, useLiveReload } from './live.js';
 
 const PAGE_ROWS = 200;
-/**
- * Number of keys up to which the sizes follow live changes. Measuring visits every key, so larger folders are measured
- * once.
- */
-const LIVE_SIZES_MAX = 10_000;
+const LIVE_KEYS_MAX = 10_000;
+
+/** Whether a search or a size follows other clients' writes. Both visit every key, so large ones would cost too much. */
+export function isLive(keys: number): boolean {
+  return keys <= LIVE_KEYS_MAX;
+}
 
 export interface ListingQuery {
   readonly prefix: JsonBytes;
@@ -86,7 +87,7 @@ export function useSizes(
     revision,
     prefixes.map(({ base64 }) => base64).join(),
   ]);
-  useLiveReload(resource, revision === undefined && (folder.keys ?? 0) <= LIVE_SIZES_MAX);
+  useLiveReload(resource, revision === undefined, isLive(folder.keys ?? 0));
   return resource.data?.sizes;
 }
 
@@ -115,12 +116,14 @@ export function useSearch(
       const page = await call('keys/search', request, abort);
 
       const isDone = page.next === undefined || page.hits.length === request.limit;
-      found = { ...page, hits: [...hits, ...page.hits], searched: (found?.searched ?? 0) + page.searched, isDone };
+      const [searched, latest] = [(found?.searched ?? 0) + page.searched, found?.latest ?? page.latest];
+      found = { ...page, hits: [...hits, ...page.hits], searched, latest, isDone };
       setPartial(found);
       if (isDone) return found;
     }
   };
 
   const resource = useResource(load, [prefix.base64, from?.base64, revision, text, where]);
+  useLiveReload(resource, revision === undefined, isLive(resource.data?.searched ?? 0));
   return resource.isLoading && partial ? { ...resource, data: { ...partial, isDone: false } } : resource;
 }

@@ -15,8 +15,13 @@ export function recordOwnWrite(at: number): void {
   lastWriteRevision.value = at;
 }
 
-export function useLiveReload(resource: Resource<{ readonly latest: number }>, isOn: boolean = true): void {
-  const wanted = Math.max(revision.value, lastWriteRevision.value);
+/** Loads a resource again after each write. Without `followsOthers`, only the writes of this page count. */
+export function useLiveReload(
+  resource: Resource<{ readonly latest: number }>,
+  isOn: boolean,
+  followsOthers: boolean = true,
+): void {
+  const wanted = Math.max(followsOthers ? revision.value : 0, lastWriteRevision.value);
   const loaded = resource.data?.latest;
   const asked = useRef(0);
   const [isBusy, setBusy] = useState(false);

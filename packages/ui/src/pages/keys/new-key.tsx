@@ -1,12 +1,12 @@
 /** The dialog that creates a key. It never replaces a key that exists. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import { call } from '../../common/calls.js';
+import { useMemo, useState } from 'preact/hooks';
+import { revision } from '../../common/overview.js';
 import { setParams } from '../../common/route.js';
 import { Dialog, Field } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { asParam, EMPTY_BYTES, ofBytes, ofText, toArgument } from './bytes.js';
-import { toastWithUndo } from './changes.js';
+import { asParam, EMPTY_BYTES, ofBytes, ofText } from './bytes.js';
+import { saveKey } from './changes.js';
 import { bytesOfHex, formatValue, hexError } from './formats.js';
 import { editOf, ValueField, valueOf } from './value-field.js';
 
@@ -17,13 +17,12 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
   const error = isHex ? hexError(name) : undefined;
   const key = isHex ? ofBytes(bytesOfHex(name)) : ofText(name);
 
+  // A repeated attempt names the revision of the first, which may have succeeded unseen.
+  const firstAttempt = useMemo((): { revision?: number | undefined } => ({}), [key.base64]);
   const create = async (): Promise<void> => {
-    const { revision } = await call('keys/put', {
-      key: toArgument(key),
-      value: toArgument(valueOf(edit)),
-      ifRevision: 0,
-    });
-    toastWithUndo('Created the key.', { keys: [toArgument(key)] }, revision);
+    const [value, seenRevision] = [valueOf(edit), firstAttempt.revision];
+    firstAttempt.revision ??= revision.peek();
+    await saveKey(key, value, { ifRevision: 0, seenRevision }, () => (firstAttempt.revision = undefined));
     setParams(asParam('key', key));
   };
 
@@ -37,6 +36,7 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
       title="New key"
       action="Create key"
       disabled={key.base64 === '' || error !== undefined}
+      isDirty={edit.text !== ''}
       onAction={create}
       onClose={onClose}
     >
@@ -53,7 +53,7 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
         <input type="checkbox" checked={isHex} onChange={switchForm} />
         Type the name in hex
       </label>
-      <ValueField edit={edit} onEdit={setEdit} />
+      <ValueField edit={edit} onEdit={setEdit} isNew />
     </Dialog>
   );
 }

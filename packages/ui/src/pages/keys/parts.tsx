@@ -5,7 +5,7 @@ import type { Params } from '../../common/route.js';
 import { endpoint, session } from '../../common/session.js';
 import { shellQuote } from '../../common/text.js';
 import { KeyText, type Samples, Status, Time } from '../../kit/index.js';
-import type { JsonBytes } from '../../protocol/common.js';
+import type { BytesArgument, JsonBytes } from '../../protocol/common.js';
 import type { Authorship, ChangeKind, Scope } from '../../protocol/keys.js';
 import { asParam, toArgument } from './bytes.js';
 
@@ -17,6 +17,11 @@ export interface KeyOrPrefix {
 
 export function scopeOf({ prefix, key }: KeyOrPrefix): Scope {
   return key === undefined ? { prefix: toArgument(prefix) } : { keys: [toArgument(key)] };
+}
+
+/** Returns the arguments with which `keys/changes` lists this place. */
+export function subjectOf({ prefix, key }: KeyOrPrefix): { prefix: BytesArgument } | { key: BytesArgument } {
+  return key === undefined ? { prefix: toArgument(prefix) } : { key: toArgument(key) };
 }
 
 export function paramsOf({ prefix, key }: KeyOrPrefix): Params {

@@ -1,13 +1,13 @@
 /** Previews the restore of a key or a prefix to an earlier revision, and then runs it. */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
-import { AllDone, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
-import type { RestorePreview } from '../../protocol/keys.js';
-import { restore, toastWithUndo } from './changes.js';
+import { AllDone, Button, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
+import type { NewerKeys, RestorePreview } from '../../protocol/keys.js';
+import { haveChanged, newerSentence, restore, toastWrite } from './changes.js';
 import { Differences } from './differences.js';
 import { atRevision, type KeyOrPrefix, KeyOrPrefixName, scopeOf } from './parts.js';
 
@@ -18,12 +18,12 @@ export interface Restore {
   readonly seenRevision?: number | undefined;
 }
 
-function sentenceOf({ counts, isMore }: RestorePreview): string {
+function sentenceOf({ counts, isMore, isFinal }: RestorePreview): string {
   const verbs = { created: 'brings back', changed: 'changes', deleted: 'deletes' };
   const parts = (['created', 'changed', 'deleted'] as const).filter((kind) => counts[kind] > 0);
   const texts = parts.map((kind) => `${verbs[kind]} ${isMore ? 'at least ' : ''}${formatCount(counts[kind], 'key')}`);
   if (parts.length === 0) return isMore ? 'This changes none of the keys that were compared.' : 'This changes no key.';
-  return `This ${new Intl.ListFormat('en').format(texts)}. The history stays as it is.`;
+  return `This ${new Intl.ListFormat('en').format(texts)}.${isFinal ? '' : ' The history stays as it is.'}`;
 }
 
 function MultiTransactionNotice({ steps, isMore }: RestorePreview): VNode {
@@ -40,6 +40,40 @@ function PartialPreviewNotice(): VNode {
   return (
     <Notice tone="warn" title="This preview covers only the first keys.">
       The remaining keys will also be restored. <code>quorate undo --dry-run</code> lists every difference.
+    </Notice>
+  );
+}
+
+function FinalNotice(): VNode {
+  return (
+    <Notice tone="warn" title="Treat this as final.">
+      The values that it replaces may not fit into the history, which would then be compacted.
+    </Notice>
+  );
+}
+
+/** The choice after a refusal. The main button waits for it, so that another click cannot overwrite the newer keys. */
+function Refusal(props: {
+  newer: NewerKeys;
+  isOn: boolean;
+  onChange: (isOn: boolean) => void;
+  onPreview: () => void;
+}): VNode {
+  const { newer, isOn, onChange, onPreview } = props;
+  return (
+    <Notice
+      tone="warn"
+      title={`${haveChanged(newer)} since the preview.`}
+      actions={
+        <Button small onClick={onPreview}>
+          Preview again
+        </Button>
+      }
+    >
+      <label class="row">
+        <input type="checkbox" checked={isOn} onChange={() => onChange(!isOn)} />
+        Keep the newer changes, and put back the other keys.
+      </label>
     </Notice>
   );
 }
@@ -81,70 +115,110 @@ function titleOf({ place, revision, seenRevision }: Restore): VNode | string {
   );
 }
 
+function totalOf(preview: RestorePreview | undefined): number {
+  return Object.values(preview?.counts ?? {}).reduce((sum, count) => sum + count, 0);
+}
+
+function actionOf(preview: RestorePreview | undefined): string {
+  const total = totalOf(preview);
+  return total === 0 ? 'Put back' : `Put back ${preview?.isMore ? 'at least ' : ''}${formatCount(total, 'key')}`;
+}
+
+function Preview(props: Restore & { data: RestorePreview; progress: number | undefined; leaseChoice: VNode }): VNode {
+  const { data, revision, seenRevision, progress, leaseChoice } = props;
+  const { differences, newer } = data;
+  if (differences.length + data.leftAlone === 0 && newer === undefined && !data.isMore) {
+    return (
+      <AllDone title="Nothing differs">
+        {seenRevision === undefined
+          ? `Everything here is as it was at ${atRevision(revision)}.`
+          : 'Nothing is left to undo.'}
+      </AllDone>
+    );
+  }
+
+  return (
+    <>
+      <p role="status">
+        {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
+      </p>
+      {newer && <Notice tone="warn" title={newerSentence(newer)} />}
+      {data.isFinal && <FinalNotice />}
+      {data.isMore && <PartialPreviewNotice />}
+      {data.steps > 1 && <MultiTransactionNotice {...data} />}
+      {data.leftAlone > 0 && <SkippedKeysNotice count={data.leftAlone} />}
+      {data.leaseGone > 0 && leaseChoice}
+      {differences.length > 0 && (
+        <Differences differences={differences} before={seenRevision ?? data.latest} after={revision} isRestore />
+      )}
+      {totalOf(data) > differences.length && <p class="label">These are the first {differences.length} keys.</p>}
+    </>
+  );
+}
+
 export function RestoreDialog(props: Restore & { readonly onClose: () => void }): VNode {
   const { place, revision, seenRevision, onClose } = props;
   const [dropsLeases, setDropsLeases] = useState(false);
+  const [round, setRound] = useState(0);
+  const [refusal, setRefusal] = useState<{ newer: NewerKeys; isOn: boolean } | undefined>(undefined);
   const [progress, setProgress] = useState<number | undefined>(undefined);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
 
+  // The preview is what the user confirms, so it is not loaded again after the tab was hidden or disconnected.
   const scope = scopeOf(place);
   const request = { ...scope, revision, seenRevision, dropsLeases };
-  const resource = useResource((abort) => call('keys/restore-preview', request, abort), [dropsLeases], {
-    keepsPrevious: true,
-  });
+  const shown = useMemo((): { preview?: RestorePreview } => ({}), [dropsLeases, round]);
+  const load = async (abort: AbortSignal): Promise<RestorePreview> =>
+    (shown.preview ??= await call('keys/restore-preview', request, abort));
+  const resource = useResource(load, [shown], { keepsPrevious: true });
   const preview = resource.data;
-  const total = Object.values(preview?.counts ?? {}).reduce((sum, count) => sum + count, 0);
-  const seen = seenRevision ?? preview?.latest ?? 0;
 
   const run = async (): Promise<void> => {
+    const keepsNewer = seenRevision !== undefined || refusal?.isOn;
     try {
-      const result = await restore({ ...request, seenRevision: seen }, setProgress, closing.signal);
-      const text = `Put back ${formatCount(result.restored, 'key')}.`;
-      if (result.steps === 1) toastWithUndo(text, scope, result.revision);
-      else toast(text);
+      const confirmed = { ...request, seenRevision: seenRevision ?? preview?.latest ?? 0, keepsNewer };
+      const { restored, newer, lastRestored, revision: at } = await restore(confirmed, setProgress, closing.signal);
+      const text = `Put back ${formatCount(restored, 'key')}.${newerSentence(newer)}`;
+      // Undo takes back one transaction.
+      if (restored > 0 && restored === lastRestored && !preview?.isFinal) toastWrite(text, at, scope);
+      else toast(text, { isError: newer.count > 0 });
       setParams({ revision: undefined, time: undefined, before: undefined, after: undefined });
     } catch (error) {
       setProgress(undefined);
-      if (error instanceof CallError && seenRevision === undefined) await resource.reload();
+      if (error instanceof CallError && error.code === 'conflict' && error.details !== undefined) {
+        setRefusal({ newer: error.details as NewerKeys, isOn: false });
+      }
       throw error;
     }
   };
 
-  const action = `Put back ${preview?.isMore ? 'at least ' : ''}${formatCount(total, 'key')}`;
+  const previewAgain = (): void => {
+    setRefusal(undefined);
+    setRound(round + 1);
+  };
+  const chooseLeases = (isOn: boolean): void => {
+    setRefusal(undefined);
+    setDropsLeases(isOn);
+  };
+  const leaseChoice = <EndedLeases count={preview?.leaseGone ?? 0} isOn={dropsLeases} onChange={chooseLeases} />;
   return (
     <Dialog
+      key={round}
       wide
       title={titleOf(props)}
-      action={total > 0 ? action : 'Put back'}
-      disabled={(total === 0 && preview?.isMore !== true) || resource.isLoading}
+      action={refusal?.isOn ? 'Put back the other keys' : actionOf(preview)}
+      disabled={(totalOf(preview) === 0 && !preview?.isMore) || resource.isLoading || refusal?.isOn === false}
+      notice={
+        refusal && (
+          <Refusal {...refusal} onChange={(isOn) => setRefusal({ ...refusal, isOn })} onPreview={previewAgain} />
+        )
+      }
       onAction={run}
       onClose={onClose}
     >
       <Loaded resource={resource}>
-        {(data) =>
-          data.differences.length + data.leftAlone === 0 && !data.isMore ? (
-            <AllDone title="Nothing differs">Everything here is as it was at {atRevision(revision)}.</AllDone>
-          ) : (
-            <>
-              <p role="status">
-                {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
-              </p>
-              {data.isMore && <PartialPreviewNotice />}
-              {data.steps > 1 && <MultiTransactionNotice {...data} />}
-              {data.leftAlone > 0 && <SkippedKeysNotice count={data.leftAlone} />}
-              {data.leaseGone > 0 && (
-                <EndedLeases count={data.leaseGone} isOn={dropsLeases} onChange={setDropsLeases} />
-              )}
-              {data.differences.length > 0 && (
-                <Differences differences={data.differences} before={seen} after={revision} isRestore />
-              )}
-              {total > data.differences.length && (
-                <p class="label">These are the first {data.differences.length} keys.</p>
-              )}
-            </>
-          )
-        }
+        {(data) => <Preview {...props} data={data} progress={progress} leaseChoice={leaseChoice} />}
       </Loaded>
     </Dialog>
   );

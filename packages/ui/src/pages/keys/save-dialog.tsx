@@ -3,12 +3,10 @@
  */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { CallError, call } from '../../common/calls.js';
 import { Button, Dialog, KeyText, Notice } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
-import { toArgument } from './bytes.js';
-import { toastWithUndo } from './changes.js';
+import { saveKey } from './changes.js';
 import { Diff } from './diff.js';
 import { atRevision } from './parts.js';
 
@@ -52,19 +50,8 @@ function ThreeWayDiff({ base, current: theirs, value }: Pick<Props, 'base' | 'cu
 export function SaveDialog({ name, base, current, value, onSettled, onClose }: Props): VNode {
   // The dialog does not follow live changes, so that a click never replaces a value that the user has not seen.
   const [theirs, setTheirs] = useState(current);
-  const key = toArgument(name);
-
-  const save = async (): Promise<void> => {
-    try {
-      const ifRevision = theirs?.modRevision ?? 0;
-      const { revision } = await call('keys/put', { key, value: toArgument(value), ifRevision });
-      toastWithUndo(`Saved as ${atRevision(revision)}.`, { keys: [key] }, revision);
-      onSettled();
-    } catch (error) {
-      if (error instanceof CallError && error.code === 'conflict') setTheirs((await call('keys/get', { key })).found);
-      throw error;
-    }
-  };
+  const save = (): Promise<void> =>
+    saveKey(name, value, { ifRevision: theirs?.modRevision ?? 0 }, setTheirs).then(onSettled);
 
   if (theirs?.modRevision === base.modRevision) {
     return (

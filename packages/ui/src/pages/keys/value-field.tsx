@@ -1,18 +1,20 @@
 /** A text area for a value, with a switch between text, JSON and hex. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useMemo, useRef, useState } from 'preact/hooks';
+import { fromBase64 } from '../../common/text.js';
 import { Button, Segmented, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { ofBytes, ofText, rawOf } from './bytes.js';
+import { ofBytes, ofText } from './bytes.js';
 import {
   bytesOfHex,
-  compactJson,
   errorIn,
   type Format,
   formatsOf,
   formatValue,
+  isBinary,
   LARGE_VALUE_LENGTH,
   printableOf,
+  withSpacingOf,
 } from './formats.js';
 
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
@@ -30,16 +32,27 @@ export function editOf(source: JsonBytes, format: Format = formatsOf(source)[0])
   return { source, format, shown, text: shown };
 }
 
-/**
- * Returns the edited value. Throws if the text does not fit its format. JSON that was on one line stays on one line.
- */
-export function valueOf({ source, format, shown, text }: Edit): JsonBytes {
+/** Whether the editor shows line breaks that the value does not have. */
+function isIndented({ source, format, shown }: Edit): boolean {
+  return format === 'json' && shown !== source.text;
+}
+
+/** Returns the edited value. Throws if the text does not fit its format. */
+export function valueOf(edit: Edit): JsonBytes {
+  const { source, format, shown, text } = edit;
   if (text === shown) return source;
   const error = errorIn(text, format);
   if (error !== undefined) throw new Error(error);
   if (format === 'hex') return ofBytes(bytesOfHex(text));
-  const wasCompact = format === 'json' && source.base64 !== '' && source.text?.includes('\n') === false;
-  return ofText(wasCompact ? compactJson(text) : text);
+  return ofText(isIndented(edit) ? withSpacingOf(source.text ?? '', text) : text);
+}
+
+/** Returns what a user should know before editing. */
+function hintOf(edit: Edit): string | undefined {
+  if (edit.shown.includes('\r'))
+    return 'This value contains carriage returns, which the browser would strip. Edit it as hex.';
+  if (edit.text === edit.shown || !isIndented(edit)) return undefined;
+  return 'This value stays on one line, and keeps its spaces. To change them, edit it as text.';
 }
 
 /** Characters in one part of a large text. The number is a multiple of a line of hex. */
@@ -84,6 +97,7 @@ function Parts({ part }: { readonly part: Part }): VNode {
       <Button
         small
         icon="left"
+        repeats
         label="Previous part"
         disabled={part.index === 0}
         onClick={() => part.go(part.index - 1)}
@@ -100,6 +114,7 @@ function Parts({ part }: { readonly part: Part }): VNode {
       <Button
         small
         icon="right"
+        repeats
         label="Next part"
         disabled={part.index === part.count - 1}
         onClick={() => part.go(part.index + 1)}
@@ -116,9 +131,11 @@ export function ValueField(props: {
   readonly onEdit: (edit: Edit) => void;
   readonly isReadOnly?: boolean;
   readonly isDirty?: boolean;
+  /** Whether the user has typed the whole value, whose layout then stays as it was typed. */
+  readonly isNew?: boolean;
   readonly actions?: ComponentChildren;
 }): VNode {
-  const { edit, onEdit, isReadOnly = false, isDirty = false, actions } = props;
+  const { edit, onEdit, isReadOnly = false, isDirty = false, isNew = false, actions } = props;
   const { format, text, shown } = edit;
   const id = useId();
   const error = useMemo(() => (text === shown ? undefined : errorIn(text, format)), [text, shown, format]);
@@ -126,23 +143,20 @@ export function ValueField(props: {
   const wouldChange = useMemo(() => shown.includes('\r'), [shown]);
 
   const switchTo = (next: Format): void => {
-    const value = error === undefined ? valueOf(edit) : format === 'json' ? ofText(text) : undefined;
+    const value =
+      error === undefined ? valueOf(edit) : format === 'json' && !isIndented(edit) ? ofText(text) : undefined;
     if (value === undefined) toast(error ?? '', { isError: true });
     else if (next !== 'hex' && value.text === undefined) {
       toast('This value is not valid UTF-8, so it can only be edited as hex.', { isError: true });
-    } else onEdit(editOf(value, next));
+    } else onEdit(isNew && next === 'json' ? { ...editOf(value, 'text'), format: next } : editOf(value, next));
   };
 
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);
   const part = usePart(text);
   const { source } = edit;
-  const printable = useMemo(() => (source.text === undefined ? printableOf(rawOf(source)) : ''), [source]);
-  const note =
-    error ??
-    (wouldChange && !isReadOnly
-      ? 'This value contains carriage returns, which the browser would strip. Edit it as hex.'
-      : undefined);
+  const printable = useMemo(() => (isBinary(source) ? printableOf(fromBase64(source.base64)) : ''), [source]);
+  const note = error ?? (isReadOnly ? undefined : hintOf(edit));
 
   return (
     <div class="keys-value">

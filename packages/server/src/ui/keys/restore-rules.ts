@@ -1,0 +1,68 @@
+/** Decides what a restore does with each key that differs. */
+import { dueMsOf } from '@quorate/api/internal';
+import { type Key, NO_LEASE } from '@quorate/store';
+import type { Difference } from '@quorate/store/browse/changes';
+import type { BrowseView } from '@quorate/store/browse/view';
+import { isTombstone } from '@quorate/store/keyspace/versions';
+import type { NewerKeys } from '@quorate/ui/protocol/keys';
+import { hasRecipePrefix, reasonToSkip } from '../../common/undo-rules.js';
+import { jsonKey } from '../common/bytes.js';
+import type { Scope } from './arguments.js';
+
+const NAMED_KEYS_MAX = 5;
+
+export interface RestoreRequest extends Scope {
+  readonly revision: number;
+  readonly seenRevision?: number | undefined;
+  readonly dropsLeases?: boolean | undefined;
+}
+
+/**
+ * If the difference is a job's deleted delay key, returns the job's due time. That key sorts before its job, so no step
+ * restores the job without its delay.
+ */
+export function deletedDelayOf({ left, right }: Difference): number | undefined {
+  return left === undefined && right !== undefined ? dueMsOf(right) : undefined;
+}
+
+/**
+ * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is
+ * restored without the lease.
+ */
+export function isSkipped({ prefix, dropsLeases }: Omit<RestoreRequest, 'revision'>, difference: Difference): boolean {
+  const { key, left, right } = difference;
+  const dueMs = deletedDelayOf(difference);
+  // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
+  if (dueMs !== undefined) return dueMs <= Date.now();
+  // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a
+  // saved value.
+  if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
+
+  const reason = reasonToSkip({
+    // Without a prefix, the user has named each key.
+    isRecord: hasRecipePrefix(key) && !hasRecipePrefix(prefix ?? key),
+    hadLease: dropsLeases !== true && (right?.lease ?? NO_LEASE) !== NO_LEASE,
+    hasLease: (left?.lease ?? NO_LEASE) !== NO_LEASE,
+  });
+  return reason !== undefined;
+}
+
+/**
+ * A key that was written after `seenRevision` is `newer`, unless it already has the value to restore. It is then
+ * `done`, so a request that is repeated after a lost response finds nothing to write.
+ */
+export function stateOf(
+  view: BrowseView,
+  restore: RestoreRequest,
+  one: Difference,
+): 'skipped' | 'due' | 'done' | 'newer' {
+  const { head, right } = one;
+  if (isSkipped(restore, one)) return 'skipped';
+  if (view.keyspace.versions.modRevision(head) <= (restore.seenRevision ?? view.revision)) return 'due';
+  if (isTombstone(head)) return right === undefined ? 'done' : 'newer';
+  return right !== undefined && Buffer.compare(view.keyValue(head).value, right.value) === 0 ? 'done' : 'newer';
+}
+
+export function newerKeysOf(keys: ReadonlySet<Key>): NewerKeys | undefined {
+  return keys.size === 0 ? undefined : { count: keys.size, keys: [...keys].slice(0, NAMED_KEYS_MAX).map(jsonKey) };
+}

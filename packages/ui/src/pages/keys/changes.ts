@@ -1,0 +1,140 @@
+/** Saves and restores keys, and offers to undo a write. Repeating one of these after a lost response is harmless. */
+import { CallError, call, type PageRequestOf } from '../../common/calls.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { visibleText } from '../../common/text.js';
+import { toast } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { KeyDetails, NewerKeys, Scope } from '../../protocol/keys.js';
+import { toArgument } from './bytes.js';
+import { recordOwnWrite } from './live.js';
+import { atRevision } from './parts.js';
+
+const NAMED_KEYS_MAX = 5;
+const NAME_CHARS_MAX = 100;
+
+export interface RestoredKeys {
+  /** The revision of the last step that changed a key, or 0. */
+  readonly revision: number;
+  /** Number of keys that are back, including those of an earlier attempt. */
+  readonly restored: number;
+  readonly skipped: number;
+  readonly newer: NewerKeys;
+  /** Number of keys that `revision` has changed. */
+  readonly lastRestored: number;
+}
+
+/** Returns "a and b have changed", or "a, b, c, d, e, and 7 more have changed". */
+export function haveChanged({ count, keys }: NewerKeys): string {
+  const names = keys
+    .slice(0, NAMED_KEYS_MAX)
+    .map(visibleText)
+    .map((name) => (name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name));
+  if (count > names.length) names.push(`${formatNumber(count - names.length)} more`);
+  return `${new Intl.ListFormat('en').format(names)} ${count === 1 ? 'has' : 'have'} changed`;
+}
+
+/**
+ * Number of restores in progress. The page sends their transactions one by one, so closing the tab would end them
+ * halfway.
+ */
+let activeRestores = 0;
+
+addEventListener('beforeunload', (event) => {
+  if (activeRestores > 0) event.preventDefault();
+});
+
+/**
+ * Sends the transactions of a restore until it is complete or `stop` is aborted. An error says how far the restore has
+ * come.
+ */
+export async function restore(
+  request: PageRequestOf<'keys/restore'>,
+  onStep?: (restored: number) => void,
+  stop?: AbortSignal,
+): Promise<RestoredKeys> {
+  const total = { revision: 0, restored: 0, skipped: 0, newer: { count: 0, keys: [] as JsonBytes[] }, lastRestored: 0 };
+  let from: JsonBytes | undefined;
+  activeRestores += 1;
+
+  try {
+    do {
+      if (stop?.aborted) throw new Error('you closed the dialog');
+      const step = await call('keys/restore', { ...request, from: from && toArgument(from) });
+
+      total.restored += step.restored + (step.alreadyRestored ?? 0);
+      total.skipped += step.skipped;
+      total.newer.count += step.newer?.count ?? 0;
+      total.newer.keys.push(...(step.newer?.keys ?? []));
+      // A step that changes nothing returns the latest revision, which may be somebody else's write.
+      if (step.restored > 0) {
+        total.revision = step.revision;
+        total.lastRestored = step.restored;
+      }
+
+      onStep?.(total.restored);
+      from = step.next;
+    } while (from !== undefined);
+  } catch (error) {
+    if (error instanceof Error && (total.restored > 0 || stop?.aborted)) {
+      error.message = `The restore stopped after restoring ${formatCount(total.restored, 'key')}: ${error.message}`;
+    }
+    throw error;
+  } finally {
+    activeRestores -= 1;
+    if (total.revision > 0) recordOwnWrite(total.revision);
+  }
+
+  return total;
+}
+
+/** Says which keys a restore has left, because somebody wrote them since. */
+export function newerSentence(newer: NewerKeys): string {
+  return newer.count === 0
+    ? ''
+    : ` ${haveChanged(newer)} since, and ${newer.count === 1 ? 'stays as it is' : 'stay as they are'}.`;
+}
+
+async function undo(scope: Scope, revision: number): Promise<void> {
+  const request = { ...scope, revision: revision - 1, seenRevision: revision, keepsNewer: true };
+  const { restored, skipped, newer } = await restore(request);
+  if (skipped + newer.count === 0) return toast('Undone.');
+
+  const leased =
+    skipped === 0 ? '' : ` Skipped ${formatCount(skipped, 'key')} with a lease or a TTL, or below quorate/.`;
+  toast(`Restored ${formatCount(restored, 'key')}.${newerSentence(newer)}${leased} History has the old values.`, {
+    isError: true,
+  });
+}
+
+/** Reports a write. With `undoScope`, an Undo button restores these keys to the revision before it. */
+export function toastWrite(text: string, revision: number, undoScope: Scope | undefined): void {
+  recordOwnWrite(revision);
+  toast(text, { undo: undoScope && (() => undo(undoScope, revision)) });
+}
+
+/**
+ * Saves a key. A conflict with the same value is no failure, because that value is usually the user's own, whose
+ * response was lost. The page cannot prove that, so it offers no Undo then.
+ */
+export async function saveKey(
+  name: JsonBytes,
+  value: JsonBytes,
+  condition: { readonly ifRevision: number; readonly seenRevision?: number | undefined },
+  onConflict: (theirs: KeyDetails | undefined) => void,
+): Promise<void> {
+  const key = toArgument(name);
+  try {
+    const { revision } = await call('keys/put', { key, value: toArgument(value), ...condition });
+    toastWrite(condition.ifRevision === 0 ? 'Created the key.' : `Saved as ${atRevision(revision)}.`, revision, {
+      keys: [key],
+    });
+  } catch (error) {
+    if (!(error instanceof CallError && error.code === 'conflict')) throw error;
+    const { found } = await call('keys/get', { key });
+    if (found?.value?.base64 !== value.base64) {
+      onConflict(found);
+      throw error;
+    }
+    toastWrite(`The key already has this value, since ${atRevision(found.modRevision)}.`, found.modRevision, undefined);
+  }
+}
