@@ -15,6 +15,10 @@ function marked(lines: readonly Line[]): string[] {
   return lines.flatMap(({ parts }) => parts).flatMap(({ kind, text }) => (kind === 'marked' ? text : []));
 }
 
+function textsOf(lines: readonly Line[]): string[] {
+  return lines.map(({ parts }) => parts.map(({ text }) => text).join(''));
+}
+
 function isCut(lines: readonly Line[]): boolean {
   return lines.some((line) => line.kind === 'cut' || line.parts.some(({ kind }) => kind === 'cut'));
 }
@@ -33,8 +37,6 @@ test('every change of a large binary value is shown', () => {
 });
 
 test('a change of spacing in JSON is shown beside a change of a value', () => {
-  const textsOf = (lines: readonly Line[]): string[] =>
-    lines.map(({ parts }) => parts.map(({ text }) => text).join(''));
   assert.deepEqual(textsOf(diff('{"a": 1}', '{"a":2}')), ['{"a": 1}', '{"a":2}']);
   assert.deepEqual(textsOf(diff('{"a": 1}', '{"a": 2}')), ['{', '  "a": 1', '  "a": 2', '}']);
 });

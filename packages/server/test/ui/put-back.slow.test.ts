@@ -228,3 +228,12 @@ test('a deletion that was promised an undo is refused if the history has filled 
   assert.equal((await page.call('keys/restore-preview', { prefix: 'a/', revision: 1 })).isFinal, true);
   assert.equal((await page.call('keys/delete-prefix', request)).deleted, 2);
 });
+
+test('the preview of a large deletion continues at its cursor', async (t) => {
+  const { page, store } = await runPage(t);
+  await fill(store, 2, 'g', 1);
+  t.mock.method(BrowseView.prototype, 'isOverBudget', () => true);
+  const first = await page.call('keys/delete-preview', { prefix: 'a/' });
+  const second = await page.call('keys/delete-preview', { prefix: 'a/', from: first.next });
+  assert.deepEqual([first.keys, first.next.text, second.keys, second.next], [1, 'a/1', 1, undefined]);
+});

@@ -28,11 +28,12 @@ export async function save(page: Page, text: string): Promise<void> {
   await button(page, 'Save…').click();
 }
 
+async function lose(route: Route): Promise<void> {
+  await route.fetch();
+  await route.abort();
+}
+
 /** Lets the member carry out the next call of this name, and drops its response. */
 export async function loseResponse(page: Page, call: string): Promise<void> {
-  const lose = async (route: Route): Promise<void> => {
-    await route.fetch();
-    await route.abort();
-  };
   await page.route(`**/api/1/${call}`, lose, { times: 1 });
 }

@@ -17,7 +17,7 @@ function areUncovered(page: Page, selector: string): Promise<boolean> {
 }
 
 browserTest(
-  'a double click counts as one click, but two presses of a key count as two',
+  'a double click counts as one click, except for paging and on the keyboard',
   async ({ store, open }) => {
     const queue = store.queue('kit-clicks');
     await queue.add(1);
@@ -37,6 +37,12 @@ browserTest(
     await page.evaluate(`location.hash = '#/keys?key=kit-clicks'`);
     await doubleClick(page.getByRole('button', { name: 'Copy as code' }));
     assert.ok(await page.getByRole('dialog').isVisible());
+    await page.keyboard.press('Escape');
+
+    // A button for paging counts each click.
+    await store.kv.put('kit-clicks', 'x'.repeat(200_000));
+    await doubleClick(page.getByRole('button', { name: 'Next part' }));
+    await page.getByText('Part 3 of').waitFor();
   },
   ['plain'],
 );

@@ -2,7 +2,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { session } from '../common/session.js';
-import './double-click.js';
 import { Icon, type IconName } from './icon.js';
 import { runWithErrorToast, toast } from './toast.js';
 

@@ -36,6 +36,8 @@ function guard(event: MouseEvent): void {
   event.stopPropagation();
 }
 
-addEventListener('mousedown', guard, true);
-addEventListener('click', guard, true);
-addEventListener('keydown', () => (previous = undefined), true);
+export function guardDoubleClicks(): void {
+  addEventListener('mousedown', guard, true);
+  addEventListener('click', guard, true);
+  addEventListener('keydown', () => (previous = undefined), true);
+}

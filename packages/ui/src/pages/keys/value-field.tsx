@@ -49,8 +49,9 @@ export function valueOf(edit: Edit): JsonBytes {
 
 /** Returns what a user should know before editing. */
 function hintOf(edit: Edit): string | undefined {
-  if (edit.shown.includes('\r'))
+  if (edit.shown.includes('\r')) {
     return 'This value contains carriage returns, which the browser would strip. Edit it as hex.';
+  }
   if (edit.text === edit.shown || !isIndented(edit)) return undefined;
   return 'This value stays on one line, and keeps its spaces. To change them, edit it as text.';
 }
