@@ -24,7 +24,7 @@ export const BODY_BYTES_MAX: Readonly<Record<PageCall['kind'], number>> = {
   write: 4096 * KIBIBYTE,
 };
 
-/** Returns the kind whose limits apply. A read that names a very long key counts as a write, of which few run at once. */
+/** Returns the kind whose limits apply. A read with a very long key counts as a write, since few writes run at once. */
 export function limitsOf(kind: PageCall['kind'], { incoming }: PageExchange): PageCall['kind'] {
   return kind === 'read' && Number(incoming.headers['content-length']) > BODY_BYTES_MAX.read ? 'write' : kind;
 }

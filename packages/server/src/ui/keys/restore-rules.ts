@@ -11,7 +11,7 @@ import type { Scope } from './arguments.js';
 
 const NAMED_KEYS_MAX = 5;
 
-export interface RestoreRequest extends Scope {
+export interface RestoreArguments extends Scope {
   readonly revision: number;
   readonly seenRevision?: number | undefined;
   readonly dropsLeases?: boolean | undefined;
@@ -29,7 +29,10 @@ export function deletedDelayOf({ left, right }: Difference): number | undefined 
  * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is
  * restored without the lease.
  */
-export function isSkipped({ prefix, dropsLeases }: Omit<RestoreRequest, 'revision'>, difference: Difference): boolean {
+export function isSkipped(
+  { prefix, dropsLeases }: Omit<RestoreArguments, 'revision'>,
+  difference: Difference,
+): boolean {
   const { key, left, right } = difference;
   const dueMs = deletedDelayOf(difference);
   // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
@@ -53,7 +56,7 @@ export function isSkipped({ prefix, dropsLeases }: Omit<RestoreRequest, 'revisio
  */
 export function stateOf(
   view: BrowseView,
-  restore: RestoreRequest,
+  restore: RestoreArguments,
   one: Difference,
 ): 'skipped' | 'due' | 'done' | 'newer' {
   const { head, right } = one;

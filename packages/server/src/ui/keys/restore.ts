@@ -17,7 +17,7 @@ import { conflict } from '../common/errors.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, shape } from './arguments.js';
 import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { inRestoreOrder } from './restore-order.js';
-import { deletedDelayOf, isSkipped, newerKeysOf, type RestoreRequest, stateOf } from './restore-rules.js';
+import { deletedDelayOf, isSkipped, newerKeysOf, type RestoreArguments, stateOf } from './restore-rules.js';
 import { historyRoomOf, RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, modRevisionEquals, transact } from './writes.js';
@@ -33,7 +33,7 @@ const RESTORE_ARGUMENTS = { ...SCOPE, revision, dropsLeases: checks.optional(che
 /** In each difference, `left` is the state that the user saw, and `right` the state to restore. */
 function visit(
   view: BrowseView,
-  restore: RestoreRequest,
+  restore: RestoreArguments,
   first: Key,
   visitor: DifferenceVisitor,
 ): IncrementalTask<Key | undefined> {
@@ -51,7 +51,7 @@ function visit(
  */
 function* scanChanges(
   view: BrowseView,
-  restore: RestoreRequest,
+  restore: RestoreArguments,
   first: Key,
   steps: RestoreSteps,
   onDifference?: (one: Difference) => void,
@@ -90,7 +90,7 @@ function ifUnchanged(change: Difference): Operation {
 /** Finds the writes of the step that begins at `given.from`. */
 function* planStep(
   view: BrowseView,
-  given: RestoreRequest & { readonly from: Key; readonly keepsNewer?: boolean | undefined },
+  given: RestoreArguments & { readonly from: Key; readonly keepsNewer?: boolean | undefined },
   context: PageCallContext,
 ): IncrementalTask<{ changes: Difference[]; skipped: number; done: number; newer: Set<Key>; next: Key | undefined }> {
   const steps = new RestoreSteps();

@@ -1,4 +1,4 @@
-/** Saves a key. Like every write of the page, that is a transaction which fails unless the key is as the user saw it. */
+/** Saves a key. Every write of the page is a transaction that fails unless its keys are as the user saw them. */
 
 import { QuorateError, type Result, type StoreResponse } from '@quorate/replica';
 import { storeError } from '@quorate/replica/serving';

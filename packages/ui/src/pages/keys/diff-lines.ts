@@ -12,7 +12,7 @@ const PART_CHARS_MAX = 400;
 const PARTS_MAX = 40;
 const WORD = /[\p{L}\p{N}\p{M}]{1,32}|./gsu;
 
-export interface Part {
+export interface LinePart {
   /** A `gap` describes unchanged text that is left out, and a `cut` text with changes. */
   readonly kind: 'plain' | 'marked' | 'gap' | 'cut';
   readonly text: string;
@@ -20,7 +20,7 @@ export interface Part {
 
 export interface Line {
   readonly kind: Block['kind'] | 'gap' | 'cut';
-  readonly parts: readonly Part[];
+  readonly parts: readonly LinePart[];
 }
 
 /** Returns both values in the most readable format that shows their whole difference. */
@@ -37,7 +37,7 @@ function textsOf(before: JsonBytes | undefined, after: JsonBytes | undefined): s
 }
 
 /** Leaves out the middle of a long text, and no half of a character. */
-function shorten({ kind, text }: Part, isChange: boolean, zoom: number): Part[] {
+function shorten({ kind, text }: LinePart, isChange: boolean, zoom: number): LinePart[] {
   if (text.length <= zoom * PART_CHARS_MAX) return [{ kind, text }];
   const side = (zoom * PART_CHARS_MAX) / 4;
   const [start, end] = [text.slice(0, side), text.slice(-side)].map((one) => one.replace(/\p{Cs}/u, '')) as [
@@ -53,7 +53,7 @@ function shorten({ kind, text }: Part, isChange: boolean, zoom: number): Part[] 
 }
 
 /** Returns a changed line's parts, with those marked that its other version lacks. */
-function markedParts(text: string, other: string, zoom: number, deadlineMs: number): Part[] {
+function markedParts(text: string, other: string, zoom: number, deadlineMs: number): LinePart[] {
   const parts = blocksOf(other.match(WORD) ?? [], text.match(WORD) ?? [], deadlineMs)
     .filter(({ kind }) => kind !== 'removed')
     .flatMap(({ kind, items }) =>

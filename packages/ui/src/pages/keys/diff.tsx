@@ -4,14 +4,14 @@ import { useMemo, useState } from 'preact/hooks';
 import { visibleText } from '../../common/text.js';
 import { Button } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { linesOf, type Part } from './diff-lines.js';
+import { type LinePart, linesOf } from './diff-lines.js';
 
 /** Factor by which Show more raises the limits. A browser needs seconds to lay out a whole megabyte. */
 const ZOOM_STEP = 8;
 const SIGNS: Readonly<Record<string, string>> = { added: '+', removed: '−' };
 const TONES: Readonly<Record<string, string>> = { added: 'ok', removed: 'bad' };
 
-function renderPart({ kind, text }: Part): ComponentChildren {
+function renderPart({ kind, text }: LinePart): ComponentChildren {
   if (kind === 'gap' || kind === 'cut') return <span class={kind}>… {text} …</span>;
   const visible = text.replaceAll(/[^\t ]+/g, visibleText);
   return kind === 'marked' ? <mark>{visible}</mark> : visible;

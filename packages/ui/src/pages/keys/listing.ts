@@ -13,7 +13,7 @@ import { debounce, useLiveReload } from './live.js';
 const PAGE_ROWS = 200;
 const LIVE_KEYS_MAX = 10_000;
 
-/** Whether a search or a size follows other clients' writes. Both visit every key, so large ones would cost too much. */
+/** Whether a search or a size follows other clients' writes. Both visit every key, which is costly for many. */
 export function isLive(keys: number): boolean {
   return keys <= LIVE_KEYS_MAX;
 }
