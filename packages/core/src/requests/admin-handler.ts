@@ -230,9 +230,11 @@ export class AdminHandler {
       case 'hand-over':
         this.#handOver(request);
         break;
-      case 'change':
-        this.#propose(request, plan.change, about, () => this.#deps.trace.event(plan.event, { id: about }));
+      case 'change': {
+        const name = this.#deps.state().directory.get(about)?.name ?? '';
+        this.#propose(request, plan.change, about, () => this.#deps.trace.event(plan.event, { name, id: about }));
         break;
+      }
     }
   }
 

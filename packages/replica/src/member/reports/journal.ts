@@ -21,7 +21,7 @@ const RECORDED_FIELDS = {
   'member-added': ['name', 'id'],
   'member-replaced': ['name', 'id'],
   'member-promoted': ['id'],
-  'member-removed': ['id'],
+  'member-removed': ['name', 'id'],
   'snapshot-end': [],
   'snapshot-installed': ['from'],
   'no-space': ['action'],
