@@ -19,6 +19,7 @@ export { idsOf, JOB_STATES, type JobState, jobOf, stateCountsOf, workerRecordsOf
 export { GROUP_LENGTH_MAX, isGroup, jobIn, QueueKeys, type StoredJob, unparsedJobIn } from './recipes/queue/keys.js';
 export { isAgeSampled } from './recipes/queue/readiness.js';
 export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';
+export { removeJob } from './recipes/queue/removal.js';
 export { type JobWindow, windowOf } from './recipes/queue/windows.js';
 export { retryUntilAborted } from './recipes/retry.js';
 export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from './recipes/schedule/state.js';
