@@ -22,3 +22,9 @@ test('timestamps are formatted as relative times or in UTC, and invalid timestam
   assert.equal(formatTime(Date.UTC(2026, 0, 31, 12, 3), 'utc'), '2026-01-31 12:03:00 UTC');
   assert.equal(formatTime(1e20), 'an invalid time');
 });
+
+test('a future time has a second unit, so that it is not rounded down by half', () => {
+  const minutes = [1.5, 60, 119, 47 * 60 + 5, 71 * 60];
+  const expected = 'in 1 min 30 s | in 1 h | in 1 h 59 min | in 47 h 5 min | in 2 days 23 h';
+  assert.equal(all(minutes.map((one) => formatRelative(one * 60_000, 0))), expected);
+});

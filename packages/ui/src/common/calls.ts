@@ -1,7 +1,7 @@
 /** Makes calls to the member that served the page. The page contacts no other host. */
 import { type Signal, signal } from '@preact/signals';
 import type { ProtocolCalls } from '../protocol/calls.js';
-import { markConnected, markDisconnected } from './connection.js';
+import { markDisconnected } from './connection.js';
 import { persistedSignal } from './preferences.js';
 
 type CallNameWith<Field extends string> = {
@@ -24,6 +24,12 @@ export const token: Signal<string | undefined> = persistedSignal<string | undefi
   'sessionStorage',
 );
 export const needsLogin: Signal<boolean> = signal(false);
+
+/** Shows the login form. The token goes too, because a member that lags or restarts might accept it again. */
+export function endLogin(): void {
+  token.value = undefined;
+  needsLogin.value = true;
+}
 
 export class CallError extends Error {
   /** The HTTP status, or 0 if no response arrived. */
@@ -70,7 +76,7 @@ export function errorOf(body: unknown, status: number = 503): CallError {
       ? reportUnreachable()
       : new CallError(status, 'refused', `The server responded with status ${status}.`);
   }
-  if (error.code === 'login-needed') needsLogin.value = true;
+  if (error.code === 'login-needed') endLogin();
   return new CallError(status, error.code, error.message, error.details);
 }
 
@@ -88,9 +94,7 @@ export async function post(name: string, request: unknown, abort: AbortSignal): 
   };
   const sent = fetch(`api/1/${name}`, { method: 'POST', headers, body: JSON.stringify(request), signal: abort });
   const response = await sent.catch(() => throwFetchFailure(abort));
-  const error = response.ok ? undefined : errorOf(await response.json().catch(() => undefined), response.status);
-  if (error?.code !== 'unreachable') markConnected();
-  if (error) throw error;
+  if (!response.ok) throw errorOf(await response.json().catch(() => undefined), response.status);
   return response;
 }
 

@@ -1,4 +1,7 @@
-/** Tracks whether the member that served the page can be reached. Every call and stream reports here. */
+/**
+ * Tracks whether the page's member can be reached. Any call may report a failure, but only the stream of overviews
+ * reports the recovery: `quorate ui` and the playground respond even when all members are dead.
+ */
 import { type ReadonlySignal, signal } from '@preact/signals';
 
 /** `lastHeardAt` is the time of the last response, in milliseconds since 1970. */

@@ -31,6 +31,16 @@ export function formatAge(ms: number): string {
   return withUnit(Math.floor(seconds / 86_400), 'days');
 }
 
+const UNITS_MS = [86_400_000, 3_600_000, 60_000, 1000];
+
+/** Returns the time that is left in two units, such as "1 h 59 min". One unit could hide half of it. */
+export function formatLeft(ms: number): string {
+  // formatAge() counts up to two days in hours.
+  const at = UNITS_MS.findIndex((unitMs, index) => ms >= (index === 0 ? 2 : 1) * unitMs);
+  const restMs = ms % (UNITS_MS[at] ?? 1);
+  return restMs >= (UNITS_MS[at + 1] ?? Infinity) ? `${formatAge(ms)} ${formatAge(restMs)}` : formatAge(ms);
+}
+
 /** Returns a measured duration, such as "0.4 ms", "2.5 s" or "3 h". */
 export function formatDuration(ms: number): string {
   if (ms > 0 && ms < 0.05) return '<0.1\u00a0ms';
@@ -54,7 +64,7 @@ export function formatSetting(ms: number): string {
 export function formatRelative(atMs: number, nowMs: number): string {
   const age = nowMs - atMs;
   if (Math.abs(age) < 1000) return 'now';
-  return age > 0 ? `${formatAge(age)} ago` : `in ${formatAge(-age)}`;
+  return age > 0 ? `${formatAge(age)} ago` : `in ${formatLeft(-age)}`;
 }
 
 /** Returns "2026-01-31 12:03:00" in the browser's zone, or the same with " UTC". */

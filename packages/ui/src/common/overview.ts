@@ -2,12 +2,16 @@
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ClusterEvent, Health, Overview, StreamMessage } from '../protocol/cluster.js';
+import { CallError } from './calls.js';
+import { connection, markConnected, markDisconnected } from './connection.js';
 import { route } from './route.js';
 import { useStream } from './stream.js';
 
 /** Milliseconds for which overviews are kept. The members keep none. */
 export const RETENTION_MS = 600_000;
 const EVENTS_MAX = 200;
+/** The statuses of a stream that has lost its member. With any other, the member has refused the stream. */
+const LOST_STATUSES = [0, 502, 503, 504];
 
 /** An overview with its arrival time. The overview's `agoMs` fields are relative to that time. */
 export interface TimedOverview {
@@ -23,6 +27,7 @@ const recentOverviews = signal<readonly TimedOverview[]>([]);
 const recentEvents = signal<readonly DatedEvent[]>([]);
 const latestWatchers = signal<StreamMessage['watchers']>(undefined);
 const latestSlowRequests = signal<StreamMessage['slowRequests']>(undefined);
+const latestAccess = signal<string | undefined>(undefined);
 const failure = signal<unknown>(undefined);
 
 /** The recent overviews, oldest first. */
@@ -38,6 +43,14 @@ export const watchers: ReadonlySignal<StreamMessage['watchers']> = latestWatcher
 export const slowRequests: ReadonlySignal<StreamMessage['slowRequests']> = latestSlowRequests;
 /** The reason why the stream is down, if it is. */
 export const streamError: ReadonlySignal<unknown> = failure;
+/** A text that changes with the user's permissions. */
+export const access: ReadonlySignal<string | undefined> = latestAccess;
+/** Whether the page is in touch with a cluster that has a leader. Otherwise no loaded state is known to be current. */
+export const isLive: ReadonlySignal<boolean> = computed(() => {
+  const latest = overview.value;
+  if (!connection.value.isUp) return false;
+  return latest === undefined || (latest.leaderId !== undefined && latest.health.state !== 'no-quorum');
+});
 
 export const HEALTH_LABELS: Readonly<Record<Health['state'], string>> = {
   healthy: 'Healthy',
@@ -51,6 +64,8 @@ export const HEALTH_LABELS: Readonly<Record<Health['state'], string>> = {
 function receive(message: StreamMessage): void {
   const atMs = Date.now();
   batch(() => {
+    markConnected();
+    latestAccess.value = message.access;
     latestWatchers.value = message.watchers;
     latestSlowRequests.value = message.slowRequests;
 
@@ -73,6 +88,16 @@ function receive(message: StreamMessage): void {
   });
 }
 
+function forget(): void {
+  batch(() => {
+    markConnected();
+    recentOverviews.value = [];
+    latestAccess.value = undefined;
+    latestWatchers.value = undefined;
+    latestSlowRequests.value = undefined;
+  });
+}
+
 /** Keeps the stream open. Only the app shell (frame/app.tsx) calls this. */
 export function useOverviewStream(): void {
   const { page } = route.value;
@@ -80,15 +105,10 @@ export function useOverviewStream(): void {
   const { error } = useStream('stream', wanted, receive);
   useEffect(() => {
     failure.value = error;
+    if (error instanceof CallError && LOST_STATUSES.includes(error.status)) markDisconnected();
+    else if (error !== undefined) forget();
   }, [error]);
 
   // Clear the data on unmount: the next user of this tab may have other permissions.
-  useEffect(
-    () => () => {
-      recentOverviews.value = [];
-      latestWatchers.value = undefined;
-      latestSlowRequests.value = undefined;
-    },
-    [],
-  );
+  useEffect(() => forget, []);
 }

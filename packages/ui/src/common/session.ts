@@ -1,6 +1,6 @@
 /** The session: the page's user, and the features that the server offers to that user. */
 import { batch, type ReadonlySignal, signal } from '@preact/signals';
-import { call, messageOf, needsLogin, type PageResponseOf, token } from './calls.js';
+import { call, endLogin, messageOf, needsLogin, type PageResponseOf, token } from './calls.js';
 import { navigate, route } from './route.js';
 
 const current = signal<PageResponseOf<'session'> | undefined>(undefined);
@@ -9,11 +9,15 @@ const current = signal<PageResponseOf<'session'> | undefined>(undefined);
 export const session: ReadonlySignal<PageResponseOf<'session'> | undefined> = current;
 
 export async function loadSession(abort?: AbortSignal): Promise<void> {
+  const bearer = token.peek();
   const response = await call('session', {}, abort);
+  // The login form polls, and the user may have logged in since this request left.
+  if (token.peek() !== bearer) return;
   batch(() => {
     current.value = response;
     if (response.copy && route.peek().page === 'overview') navigate('keys', {}, { replace: true });
-    needsLogin.value = response.isLoginNeeded;
+    if (response.isLoginNeeded) endLogin();
+    else needsLogin.value = false;
   });
 }
 

@@ -9,11 +9,15 @@ import {
   reportUnreachable,
   type StreamName,
 } from './calls.js';
-import { markConnected, pause } from './connection.js';
+import { pause } from './connection.js';
 
 /**
- * Milliseconds without data after which the member counts as unreachable. A paused process leaves its connections open.
+ * Every stream has a message each second, so it counts as down after this many ticks without one. Ticks, unlike a
+ * clock, raise no false alarm after the tab was busy or asleep.
  */
+const SILENT_TICKS = 7;
+const TICK_MS = 500;
+/** Milliseconds without data after which a stream is opened again. A paused process leaves its connections open. */
 const IDLE_TIMEOUT_MS = 10_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;
@@ -40,7 +44,6 @@ async function read(
         .catch(() => Promise.reject(controller.signal.reason ?? reportUnreachable()));
       if (done || signal.aborted) return;
 
-      markConnected();
       clearTimeout(watchdog);
       watchdog = setTimeout(onIdleTimeout, IDLE_TIMEOUT_MS);
 
@@ -70,6 +73,7 @@ export function useStream<Name extends StreamName>(
   onMessage: (message: MessageOf<Name>) => void,
 ): { readonly error: unknown } {
   const [error, setError] = useState<unknown>(undefined);
+  const silentTicks = useRef(0);
   const listener = useRef(onMessage);
   listener.current = onMessage;
 
@@ -78,7 +82,13 @@ export function useStream<Name extends StreamName>(
 
     const controller = new AbortController();
     let retryMs = RETRY_FIRST_MS;
+    const ticker = setInterval(() => {
+      if (!document.hidden && ++silentTicks.current === SILENT_TICKS) {
+        setError((old: unknown) => old ?? reportUnreachable());
+      }
+    }, TICK_MS);
     const receive = (message: MessageOf<Name>): void => {
+      silentTicks.current = 0;
       setError(undefined);
       listener.current(message);
     };
@@ -94,7 +104,10 @@ export function useStream<Name extends StreamName>(
         await pause(retryMs, controller.signal);
       }
     })();
-    return () => controller.abort();
+    return () => {
+      clearInterval(ticker);
+      controller.abort();
+    };
   }, [name, JSON.stringify(request)]);
 
   return { error };

@@ -1,8 +1,9 @@
 /** The app shell: the login form, or the sidebar and the top bar around the page that the URL selects. */
 import type { ComponentType, VNode } from 'preact';
-import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { needsLogin } from '../common/calls.js';
-import { useOverviewStream } from '../common/overview.js';
+import { resume } from '../common/connection.js';
+import { access, useOverviewStream } from '../common/overview.js';
 import { useResource } from '../common/resource.js';
 import { href, route } from '../common/route.js';
 import { loadSession, session } from '../common/session.js';
@@ -16,6 +17,7 @@ import {
   NothingFound,
   Page,
   Toasts,
+  toast,
 } from '../kit/index.js';
 import { Login } from './login.js';
 import { closeOverlay, overlay } from './overlay.js';
@@ -25,6 +27,9 @@ import { SampleOffer } from './sample.js';
 import { Help, pressShortcut } from './shortcuts.js';
 import { Sidebar } from './sidebar.js';
 import { CopyNotice, Disconnected, TopBar } from './top-bar.js';
+
+/** Milliseconds between the login form's checks of whether a login is still needed. */
+const LOGIN_POLL_MS = 2000;
 
 const loadedPages = new Map<PageEntry, ComponentType>();
 
@@ -49,7 +54,24 @@ function Stream(): null {
   return null;
 }
 
+/** Returns a number that grows when the page must start anew, because its data was loaded with other permissions. */
+function useAccessChanges(): number {
+  const [changes, setChanges] = useState(0);
+  const known = useRef<string | undefined>(undefined);
+  useEffect(() => {
+    const [before, present] = [known.current, access.value];
+    known.current = present ?? before;
+    if (before === undefined || known.current === before) return;
+    toast('Your permissions have changed.');
+    resume();
+    // An open dialog may hold typed text, so its page only loads its data again.
+    if (!document.querySelector('dialog[open]')) setChanges(changes + 1);
+  }, [access.value]);
+  return changes;
+}
+
 function Frame(): VNode {
+  const accessChanges = useAccessChanges();
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
   const home = session.value?.copy ? 'keys' : 'overview';
@@ -82,11 +104,11 @@ function Frame(): VNode {
         <TopBar page={entry} />
         <main>
           <Stream />
-          <Disconnected />
+          {entry?.name !== 'playground' && <Disconnected />}
           <CopyNotice />
           <SampleOffer />
           {entry ? (
-            <OpenPage key={entry.name} entry={entry} />
+            <OpenPage key={`${entry.name} ${accessChanges}`} entry={entry} />
           ) : (
             <Page title="Not found">
               <NothingFound
@@ -115,7 +137,7 @@ function Frame(): VNode {
 }
 
 export function App(): VNode {
-  const { error, reload } = useResource(loadSession, []);
+  const { error, reload } = useResource(loadSession, [], { everyMs: needsLogin.value ? LOGIN_POLL_MS : undefined });
   if (needsLogin.value) return <Login />;
   if (session.value !== undefined) return <Frame />;
   return <main class="gate">{error !== undefined && <ErrorState error={error} onRetry={reload} />}</main>;

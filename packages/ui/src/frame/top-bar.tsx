@@ -4,7 +4,7 @@ import { Fragment, type VNode } from 'preact';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
 import { formatAge, formatTime } from '../common/format.js';
-import { HEALTH_LABELS, overview } from '../common/overview.js';
+import { HEALTH_LABELS, overview, streamError } from '../common/overview.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
 import { visibleText } from '../common/text.js';
@@ -49,7 +49,7 @@ function HealthStatus(): VNode | null {
   const health = overview.value?.health;
   if (!connection.value.isUp) return <Status tone="bad">Disconnected</Status>;
   if (session.value?.copy) return null;
-  if (health === undefined) return <Status>Connecting</Status>;
+  if (health === undefined) return <Status>{streamError.value === undefined ? 'Connecting' : 'Unknown'}</Status>;
   return (
     <a class="health" href={href('overview')}>
       <Status tone={health.level}>{HEALTH_LABELS[health.state]}</Status>
@@ -113,11 +113,12 @@ export function CopyNotice(): VNode | null {
 export function Disconnected(): VNode | null {
   const state = connection.value;
   if (state.isUp) return null;
+  const name = session.value?.isPlayground ? 'The cluster' : visibleText(member.value);
   return (
     <div class="strip warn">
       <Icon name="alert" />
       <p class="grow">
-        <strong role="alert">{visibleText(member.value)} cannot be reached.</strong> What you see is{' '}
+        <strong role="alert">{name} cannot be reached.</strong> What you see is{' '}
         {formatAge(now.value - state.lastHeardAt)} old. The page keeps trying.
       </p>
       <Button small onClick={resume}>

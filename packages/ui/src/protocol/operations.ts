@@ -60,6 +60,8 @@ export interface SlowRequestView {
   readonly protocol: string;
   /** The start of the request's first key. */
   readonly key: string | undefined;
+  /** Whether the key may be longer. */
+  readonly isKeyCut: boolean;
   readonly user: string | undefined;
   readonly address: string;
   readonly outcome: string;

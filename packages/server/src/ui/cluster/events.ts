@@ -27,7 +27,7 @@ function describeEvent(
     case 'member-promoted':
       return ['info', `${nameOf(event.data.id)} became a voter`];
     case 'member-removed':
-      return ['info', `member ${nameOf(event.data.id)} was removed`];
+      return ['info', `${nameOf(event.data.id)} was removed`];
     case 'snapshot-end':
       return ['info', `${self} wrote a snapshot`];
     case 'snapshot-installed':

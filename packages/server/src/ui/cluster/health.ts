@@ -98,7 +98,7 @@ function lostQuorum({ members }: PollRound): Problem {
   return {
     level: 'bad',
     title: 'writes and linearizable reads will fail until a majority of members is reachable',
-    remedy: `${LOST_MAJORITY_REMEDY}\n${survivorAdvice(best, running?.info.name)}`,
+    remedy: `check that the other members are running, and that the network reaches them\n${LOST_MAJORITY_REMEDY}\n${survivorAdvice(best, running?.info.name)}`,
   };
 }
 

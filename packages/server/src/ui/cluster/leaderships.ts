@@ -23,7 +23,11 @@ export function leaderOf({ members }: PollRound): number | undefined {
  * A leadership begins when the first member learned of it, and ends when the last one gave it up, or when the next one
  * begins.
  */
-export function leadershipsOf({ members }: PollRound, leaderId: number | undefined): readonly Leadership[] {
+export function leadershipsOf(
+  { members }: PollRound,
+  leaderId: number | undefined,
+  nameOf: (id: number) => string,
+): readonly Leadership[] {
   const byTerm = new Map<number, { leaderId: number; fromAgoMs: number; toAgoMs: number }>();
   for (const { report, reportAgoMs = 0 } of members) {
     for (const { term, fromAgoMs, toAgoMs, ...known } of report?.leaderships ?? []) {
@@ -43,6 +47,7 @@ export function leadershipsOf({ members }: PollRound, leaderId: number | undefin
     return {
       term,
       leaderId: memberIdText(span.leaderId),
+      leaderName: nameOf(span.leaderId),
       fromAgoMs: Math.round(span.fromAgoMs),
       toAgoMs: lasts ? undefined : Math.round(Math.min(span.fromAgoMs, Math.max(span.toAgoMs, next?.fromAgoMs ?? 0))),
     };

@@ -2,14 +2,15 @@
  * Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that
  * they show.
  */
-import type { BackupStatus, CheckStatus } from '@quorate/replica';
+import type { BackupStatus, CheckStatus, MemberStatus } from '@quorate/replica';
 import type { SlowRequest } from '@quorate/replica/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
-import { backupProblems } from '../../common/backup-problems.js';
+import { backupProblems, isFirstStart, redactLocation } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
 import { fileProblems, MEMBER_DIFFERS_PAGE, stuckMemberProblems } from '../../common/problems.js';
+import { NAME_BYTES_MAX } from '../../traffic/traffic.js';
 import type { PollRound } from './report-poller.js';
 
 const SLOW_REQUESTS_MAX = 100;
@@ -27,6 +28,23 @@ const SLOW_CAUSES: Readonly<Record<Phase, string>> = {
   apply: 'reading or changing the store',
   response: 'sending large responses',
 };
+
+function redacted<Status extends Pick<MemberStatus, 'backup'>>(status: Status): Status {
+  const { backup } = status;
+  if (backup === undefined) return status;
+  // Without its text, the note on a first start would pass for a problem.
+  const warning = isFirstStart({ title: '', remedy: backup.warning ?? '' }) ? undefined : backup.warning;
+  return { ...status, backup: redactLocation({ ...backup, warning }) };
+}
+
+/** Returns the round as a user without the permission `monitor` may see it. */
+export function withoutBackupLocation(round: PollRound): PollRound {
+  const members = round.members.map(({ report, ...member }) => ({
+    ...member,
+    report: report && { ...report, status: redacted(report.status) },
+  }));
+  return { ...round, status: redacted(round.status), members };
+}
 
 export function backupViewOf(backup: BackupStatus): BackupView {
   const { url, state, timeline, pendingMs, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = backup;
@@ -85,6 +103,7 @@ function slowViewOf(memberId: string, request: SlowRequest, reportAgoMs: number)
     method,
     protocol,
     key,
+    isKeyCut: Buffer.byteLength(key ?? '') >= NAME_BYTES_MAX,
     user,
     address,
     outcome,
@@ -104,7 +123,7 @@ function longestPhaseOf(requests: readonly SlowRequest[]): Phase {
 /** The problems that put data at risk now. */
 export function dataProblems({ status, members }: PollRound): readonly Problem[] {
   const reports = members.flatMap(({ report }) => report ?? []);
-  const backups = backupProblems(reports.map((report) => report.status));
+  const backups = backupProblems(reports.map((report) => report.status)).filter((one) => !isFirstStart(one));
   const differences = status.check === undefined ? [] : checkProblems(status.check);
   const problems: Problem[] = backups.map((one) => ({ ...one, level: 'warn', page: 'backups' }));
   if (status.check?.result !== 'not-checked') {
@@ -127,6 +146,11 @@ export function advisories({ status, members }: PollRound, dateMs: number = Date
   const problems: Problem[] = [];
   if (status.check?.result === 'not-checked' && status.members.length > 1) {
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
+  }
+
+  const firstStart = backupProblems(members.flatMap(({ report }) => report?.status ?? [])).find(isFirstStart);
+  if (firstStart !== undefined) {
+    problems.push({ ...firstStart, level: 'neutral', title: 'the cluster has started empty', page: 'backups' });
   }
 
   if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {

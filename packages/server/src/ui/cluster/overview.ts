@@ -11,9 +11,14 @@ import { leaderOf, leadershipsOf } from './leaderships.js';
 import { backupViewOf, checkViewOf } from './operations.js';
 import type { PolledMember, PollRound } from './report-poller.js';
 
-/** Returns a function that names a member. A member that has yet to start, or was removed, goes by its id. */
-export function memberNameLookup({ status }: PollRound): (id: number) => string {
-  return (id) => status.members.find((member) => member.id === id)?.name || memberIdText(id);
+/** Returns a function that names a member. Only events name a removed member. Without a name, it returns the id. */
+export function memberNameLookup({ status, events }: PollRound): (id: number) => string {
+  return (id) => {
+    const name =
+      status.members.find((member) => member.id === id)?.name ??
+      events.findLast(({ data }) => data['id'] === id && data['name'])?.data['name'];
+    return typeof name === 'string' && name !== '' ? name : memberIdText(id);
+  };
 }
 
 export function overviewOf(round: PollRound): Overview {
@@ -22,7 +27,7 @@ export function overviewOf(round: PollRound): Overview {
   const members = round.members
     .map((member) => viewOf(member, round, leaderId))
     .toSorted((left, right) => left.name.localeCompare(right.name, 'en', { numeric: true }));
-  const leaderships = leadershipsOf(round, leaderId);
+  const leaderships = leadershipsOf(round, leaderId, memberNameLookup(round));
 
   return {
     clockMs: Math.round(round.nowMs),
@@ -51,6 +56,9 @@ function viewOf(member: PolledMember, round: PollRound, leaderId: number | undef
     promoteWhenCaughtUp: info.promoteWhenCaughtUp,
     role: info.id === leaderId ? 'leader' : roleOf(member),
     contact,
+    isStuck:
+      report?.diskHang !== undefined ||
+      round.members.some((other) => other.report?.status.stuckFollowers?.includes(info.name)),
     lastSeenAgoMs: contact === 'silent' || contact === 'unreachable' ? lastSeenAgoMs(member, round) : undefined,
     protocolVersion: version,
     lag: memberLag(member, round, leaderId),
@@ -126,6 +134,7 @@ function statsOf(report: MemberReport): MemberStats {
       Object.entries(report.roundTripMs).map(([id, ms]) => [memberIdText(Number(id)), ms]),
     ),
     backup: status.backup && backupViewOf(status.backup),
+    hasBackupEnded: status.hasBackupEnded,
     files: report.files,
   };
 }

@@ -2,12 +2,14 @@
  * The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows
  * them.
  */
-import { type AccessRequest, EVERY_KEY_FROM } from '@quorate/store';
+import { hash } from 'node:crypto';
+import { type AccessRequest, type AuthState, EVERY_KEY_FROM } from '@quorate/store';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
+import { toStoredName } from '../../auth/callers.js';
 import type { PageCallContext, SendMessage } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { eventsAfter } from './events.js';
-import { slowRequestsOf } from './operations.js';
+import { slowRequestsOf, withoutBackupLocation } from './operations.js';
 import { memberNameLookup, overviewOf } from './overview.js';
 import { type PollRound, ReportPoller } from './report-poller.js';
 import { watchersOf } from './watchers.js';
@@ -15,8 +17,20 @@ import { watchersOf } from './watchers.js';
 const MONITOR: AccessRequest = { kind: 'monitor' };
 const EVERY_KEY: AccessRequest = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY_FROM };
 
-/** The overview of each round, which all streams share. */
-const overviews = new WeakMap<PollRound, Overview>();
+/** The overviews of each round, which all streams share. */
+const overviews = { whole: new WeakMap<PollRound, Overview>(), redacted: new WeakMap<PollRound, Overview>() };
+
+function overviewFor(round: PollRound, mayMonitor: boolean): Overview {
+  const known = mayMonitor ? overviews.whole : overviews.redacted;
+  const overview = known.get(round) ?? overviewOf(mayMonitor ? round : withoutBackupLocation(round));
+  known.set(round, overview);
+  return overview;
+}
+
+function digestOfPermissions({ users, roles }: AuthState, user: string | undefined): string {
+  const names = user === undefined ? undefined : users.get(toStoredName(user))?.roles;
+  return hash('sha256', JSON.stringify([names?.map((name) => roles.get(name) ?? name)])).slice(0, 16);
+}
 
 /**
  * Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for
@@ -24,13 +38,14 @@ const overviews = new WeakMap<PollRound, Overview>();
  */
 export async function streamOverview(
   { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
-  { door, signal }: Pick<PageCallContext, 'door' | 'signal'>,
+  { door, signal, user }: Pick<PageCallContext, 'door' | 'signal' | 'user'>,
   send: SendMessage<StreamMessage>,
 ): Promise<void> {
   const { reports } = door;
   if (reports === undefined) throw new CallError(501, 'unsupported', 'this member does not provide status reports');
 
   let unsent: PollRound | undefined;
+  let access: { readonly revision: number; readonly digest: string } | undefined;
   let wake: (() => void) | undefined;
   const stop = ReportPoller.of(reports).listen({
     get wantsWatchers(): boolean {
@@ -59,14 +74,18 @@ export async function streamOverview(
         continue;
       }
 
-      const overview = overviews.get(round) ?? overviewOf(round);
-      overviews.set(round, overview);
+      const { auth } = door.rights();
+      if (access?.revision !== auth.revision) {
+        access = { revision: auth.revision, digest: digestOfPermissions(auth, user) };
+      }
+      const overview = overviewFor(round, door.stillMay(MONITOR));
       const events = eventsAfter(position, round, memberNameLookup(round));
       position = Math.max(position, ...round.events.map((event) => event.position));
 
       await send({
         overview:
           door.stillMay(EVERY_KEY) || door.stillMay(MONITOR) ? { ...overview, keys: round.status.keys } : overview,
+        access: access.digest,
         events,
         ...(watchers && { watchers: door.stillMay(MONITOR) ? watchersOf(round) : 'denied' }),
         ...(slowRequests && { slowRequests: door.stillMay(MONITOR) ? slowRequestsOf(round) : 'denied' }),

@@ -1,11 +1,14 @@
 /** Backups: how current the continuous backup is, what it can restore, and whether a restore has been tested. */
 import type { ComponentChildren, VNode } from 'preact';
+import { connection } from '../../common/connection.js';
 import { formatAge, formatNumber, formatSize, formatTime } from '../../common/format.js';
+import { isLive } from '../../common/overview.js';
 import {
   CodeSamples,
   type Column,
   KeyText,
   NothingYet,
+  Notice,
   Page,
   PropertyList,
   Section,
@@ -23,6 +26,8 @@ import { Problems } from './problems.js';
 
 /** Minimum upload lag that is shown, in milliseconds. A shorter lag is normal between uploads. */
 const PENDING_SHOWN_MS = 3000;
+/** Upload lag in milliseconds from which the backup no longer counts as working. */
+const BEHIND_MS = 10_000;
 
 const STATES: Readonly<Record<BackupView['state'], readonly [Tone, string]>> = {
   starting: ['accent', 'Starting'],
@@ -46,11 +51,23 @@ function backupOf({ members, leaderId }: Overview): BackupView | undefined {
   return leader?.figures?.backup ?? members.find(({ figures }) => figures?.backup)?.figures?.backup;
 }
 
-function statsOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: BackupView): readonly Stat[] {
-  const [tone, word] = STATES[state];
+/** Only the leader uploads. A follower repeats the last state that a leader has reported, however old it is. */
+function uploadStateOf({ members, leaderId }: Overview): { tone: Tone; value: string; note: string | false } {
+  const figures = members.find(({ id }) => id === leaderId)?.figures;
+  if (!isLive.value || figures === undefined) {
+    return { tone: 'neutral', value: 'Unknown', note: 'no leader reports, and only a leader uploads' };
+  }
+  if (figures.backup === undefined) return { tone: 'bad', value: 'Stopped', note: 'the leader has no backup settings' };
+
+  const { state, pendingMs } = figures.backup;
+  const [tone, value] = state === 'ok' && pendingMs >= BEHIND_MS ? (['warn', 'Behind'] as const) : STATES[state];
   const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes not yet uploaded`;
+  return { tone, value, note: pending ?? (state === 'ok' && 'up to date') };
+}
+
+function statsOf({ lastUploadMs, earliestMs, verifiedMs }: BackupView, overview: Overview): readonly Stat[] {
   return [
-    { label: 'State', value: word, tone, note: pending ?? (state === 'ok' && 'up to date') },
+    { label: 'State', ...uploadStateOf(overview) },
     { label: 'Last upload', value: lastUploadMs === undefined ? <Unknown /> : <Time at={lastUploadMs} /> },
     {
       label: 'Restorable from',
@@ -75,21 +92,24 @@ function counter(title: string, text: (backup: BackupView) => string): Column<Me
   };
 }
 
-function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
+function columnsOf(overview: Overview): readonly Column<MemberView>[] {
+  const { selfId } = overview;
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Role', needs: 'wide', cell: (member) => <MemberState member={member} /> },
-    { title: 'Backup', cell: stateOf },
+    { title: 'Backup', cell: (member) => stateOf(member, overview) },
     { ...counter('Uploaded', ({ uploadedBytes }) => formatSize(uploadedBytes)), needs: 'medium' },
     { ...counter('Errors', ({ errors }) => formatNumber(errors)), width: 72 },
     { ...counter('Gaps', ({ gaps }) => formatNumber(gaps)), width: 72, needs: 'medium' },
   ];
 }
 
-function stateOf({ figures }: MemberView): ComponentChildren {
-  if (figures === undefined) return <Unknown />;
-  const [tone, word] = figures.backup ? STATES[figures.backup.state] : (['warn', 'No settings'] as const);
-  return <Status tone={tone}>{word}</Status>;
+function stateOf({ figures }: MemberView, overview: Overview): ComponentChildren {
+  if (figures === undefined || !connection.value.isUp) return <Unknown />;
+  if (figures.backup === undefined) return <Status tone="warn">No settings</Status>;
+  const { tone, value } = uploadStateOf(overview);
+  const [ownTone, word] = figures.backup.state === 'ok' ? [tone, value] : STATES[figures.backup.state];
+  return <Status tone={ownTone}>{word}</Status>;
 }
 
 function Commands({ backup: { lastUploadMs } }: { readonly backup: BackupView }): VNode {
@@ -110,6 +130,15 @@ function Commands({ backup: { lastUploadMs } }: { readonly backup: BackupView })
 
 function Content({ overview }: { readonly overview: Overview }): VNode {
   const backup = backupOf(overview);
+  if (backup === undefined && overview.members.some(({ figures }) => figures?.hasBackupEnded)) {
+    return (
+      <Notice tone="warn" title="The continuous backup has ended.">
+        This cluster has had a backup, but now runs with <code>QUORATE_BACKUP_URL=none</code>, so new writes are not
+        uploaded. To go on with that backup, restart each member with its earlier URL and key.
+      </Notice>
+    );
+  }
+
   if (backup === undefined) {
     return (
       <NothingYet icon="upload" title="Continuous backup is off" samples={SETUP}>
@@ -123,7 +152,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
   return (
     <>
       <Problems overview={overview} />
-      <StatRow figures={statsOf(backup)} />
+      <StatRow figures={statsOf(backup, overview)} />
       <PropertyList
         facts={{
           Destination: <KeyText value={url} wrap />,

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { call } from '../../common/calls.js';
+import { call, messageOf } from '../../common/calls.js';
 import { formatCount } from '../../common/format.js';
 import { session } from '../../common/session.js';
 import { Button, Dialog, toast } from '../../kit/index.js';
@@ -121,7 +121,9 @@ export function ChangeDialog({ overview }: { readonly overview: Overview }): VNo
   const { kind, id } = pendingChange.value;
   const { action, cost, done } = dialogTextsOf(kind, { overview, member });
   const change = async (): Promise<void> => {
-    await call(`members/${kind}`, { id });
+    await call(`members/${kind}`, { id }).catch((error: unknown) => {
+      throw new Error(messageOf(error).replace(id, () => member.name));
+    });
     toast(done);
   };
 

@@ -42,7 +42,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
           </strong>{' '}
           {isUp
             ? healthSentence(overview)
-            : `${nameOf(overview, selfId)}, which serves this page, is not responding. The other members may be healthy.`}
+            : `${nameOf(overview, selfId)}, which serves this page, is not responding. The state of the other members is unknown.`}
         </p>
         <p class="facts-line muted">{facts.map((fact) => fact && <span key={fact}>{fact}</span>)}</p>
       </div>
@@ -142,7 +142,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
   return (
     <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
       <Headline overview={overview} />
-      <Problems overview={overview} problems={problemsOf(overview)} />
+      {connection.value.isUp && <Problems overview={overview} problems={problemsOf(overview)} />}
       {hasLeader && <WorkProblems />}
       <Table
         label="Members"

@@ -21,7 +21,7 @@ export function Problems(props: { readonly overview: Overview; readonly problems
     <ul class="cluster-problems" aria-label="Problems">
       {problems.map(({ level, title, remedy, page = open }) => (
         <li key={`${title} ${page}`} class={level}>
-          <Icon name="alert" />
+          <Icon name={level === 'neutral' ? 'info' : 'alert'} />
           <strong>
             {page === open ? (
               formatMessage(title, overview)

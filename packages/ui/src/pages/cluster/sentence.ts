@@ -4,8 +4,17 @@ import type { MemberView, Overview } from '../../protocol/cluster.js';
 
 const NUMBERS = ['no', 'one', 'two', 'three', 'four'];
 
-export function nameOf({ members }: Overview, id: string): string {
-  return members.find((member) => member.id === id)?.name ?? id;
+export function nameOf({ members, leaderships }: Overview, id: string): string {
+  const formerLeader = leaderships.find(({ leaderId }) => leaderId === id);
+  return members.find((member) => member.id === id)?.name ?? formerLeader?.leaderName ?? id;
+}
+
+function storesWrites({ contact, isStuck }: MemberView): boolean {
+  return contact !== 'unreachable' && contact !== 'silent' && !isStuck;
+}
+
+function workingVoters({ members }: Overview): number {
+  return members.filter((member) => member.isVoter && storesWrites(member)).length;
 }
 
 function tolerance(count: number): string {
@@ -26,16 +35,16 @@ export function healthSentence(overview: Overview): string {
   const last = leaderships.at(-1);
   const led = `${nameOf(overview, leaderId)} ${last?.leaderId === leaderId ? `has led for ${formatAge(last.fromAgoMs)}` : 'leads'}`;
   if (voters === 1) return `${led}. It is the only voter, so the cluster stops when it does.`;
-  if (reachable < voters && reachable <= quorum) return `${led}, but the cluster tolerates no further failure.`;
-  return `${led}, and the cluster ${tolerance(reachable - quorum)}.`;
+  const working = workingVoters(overview);
+  if (working < voters && working <= quorum) return `${led}, but the cluster tolerates no further failure.`;
+  return `${led}, and the cluster ${tolerance(working - quorum)}.`;
 }
 
 /** Describes how many failures the cluster can tolerate once `member` has left the voters or joined them. */
-export function quorumAfter({ health }: Overview, member: MemberView, change: 1 | -1): string {
-  const isUp = member.contact !== 'unreachable' && member.contact !== 'silent';
-  const voters = health.voters + change;
+export function quorumAfter(overview: Overview, member: MemberView, change: 1 | -1): string {
+  const voters = overview.health.voters + change;
   const quorum = Math.floor(voters / 2) + 1;
-  const spare = health.reachable + (isUp ? change : 0) - quorum;
-  const result = spare < 0 ? 'too few of them can be reached for any write' : `then ${tolerance(spare)}`;
+  const spare = workingVoters(overview) + (storesWrites(member) ? change : 0) - quorum;
+  const result = spare < 0 ? 'too few of them work, so all writes will stop' : `then ${tolerance(spare)}`;
   return `The cluster will have ${formatCount(voters, 'voter')} with a quorum of ${quorum}, and ${result}.`;
 }

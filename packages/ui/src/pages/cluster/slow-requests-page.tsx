@@ -46,10 +46,10 @@ function columnsOf(overview: Overview): readonly Column<SlowRequestView>[] {
     { title: 'When', width: 96, cell: (request) => <When request={request} /> },
     {
       title: 'Request',
-      cell: ({ method, key }) => (
+      cell: ({ method, key, isKeyCut }) => (
         <span class="row">
           <span>{method}</span>
-          {key !== undefined && <KeyText value={key} />}
+          {key !== undefined && <KeyText value={isKeyCut ? `${key}…` : key} />}
         </span>
       ),
     },
@@ -85,7 +85,7 @@ function Details({ overview, request }: { readonly overview: Overview; readonly 
       <PropertyList
         facts={{
           Ended: <When request={request} />,
-          Key: key !== undefined && <KeyText value={key} wrap />,
+          [request.isKeyCut ? 'Start of the key' : 'Key']: key !== undefined && <KeyText value={key} wrap />,
           User: user !== undefined && <KeyText value={user} wrap />,
           Client: <KeyText value={address} wrap />,
           Member: <KeyText value={nameOf(overview, request.memberId)} />,

@@ -21,11 +21,9 @@ const OUTCOMES: readonly (readonly [WriteOutcome, string, string])[] = [
   ['unknown', 'Unknown', 'These writes got no definite response. They may have been applied, or may be applied later.'],
 ];
 
-function VerdictText({
-  verdict: { kind, operations, violations, evidence },
-}: {
-  readonly verdict: LinearizabilityVerdict;
-}): VNode {
+/** `isLost` says that the cluster has lost its data, which the checker cannot see. */
+export function Verdict(props: { readonly verdict: LinearizabilityVerdict; readonly isLost: boolean }): VNode {
+  const { kind, operations, violations, evidence } = props.verdict;
   const checked = formatCount(operations, 'operation');
   const [tone, title, text] = (
     {
@@ -34,6 +32,11 @@ function VerdictText({
         'Linearizable',
         `The checker found one order that explains all ${checked}, as if there were a single copy of the data.`,
       ],
+      lost: [
+        'neutral',
+        'No verdict on the loss',
+        'The checker sees only responses, and the cluster gives none any more.',
+      ],
       violation: ['bad', `Not linearizable: ${formatCount(violations, 'violation')}`, evidence],
       undecided: [
         'warn',
@@ -41,7 +44,7 @@ function VerdictText({
         `The checker found no violation in ${checked}, but some were too concurrent to check.`,
       ],
     } as const
-  )[kind];
+  )[props.isLost && kind !== 'violation' ? 'lost' : kind];
 
   return (
     <div class="playground-verdict">
@@ -58,7 +61,7 @@ function choose(consistency: ReadConsistency): void {
 }
 
 export function Clients({ clients }: { readonly clients: PlaygroundClients }): VNode {
-  const { consistency, writes, reads, latest, verdict } = clients;
+  const { consistency, writes, reads, latest } = clients;
 
   return (
     <Section
@@ -66,29 +69,26 @@ export function Clients({ clients }: { readonly clients: PlaygroundClients }): V
       summary={`A writer counts upwards. ${formatCount(reads.succeeded, 'read')} succeeded, ${formatNumber(reads.failed)} failed.`}
       actions={<Segmented label="Consistency of reads" options={CONSISTENCIES} value={consistency} onChange={choose} />}
     >
-      <div class="playground-clients">
-        <div>
-          <dl class="playground-counts">
-            {OUTCOMES.map(([outcome, label, meaning]) => (
-              <div key={outcome} title={meaning}>
-                <dt class="label">
-                  <i class={`playground-write is-${outcome}`} /> {label}
-                </dt>
-                <dd>{formatNumber(writes[outcome])}</dd>
-              </div>
-            ))}
-          </dl>
-          <div class="playground-writes" aria-hidden="true">
-            {latest.map(({ value, via, outcome }) => (
-              <i
-                key={value}
-                class={`playground-write is-${outcome}`}
-                title={`Write of ${value} through ${via}: ${outcome}`}
-              />
-            ))}
-          </div>
+      <div>
+        <dl class="playground-counts">
+          {OUTCOMES.map(([outcome, label, meaning]) => (
+            <div key={outcome} title={meaning}>
+              <dt class="label">
+                <i class={`playground-write is-${outcome}`} /> {label}
+              </dt>
+              <dd>{formatNumber(writes[outcome])}</dd>
+            </div>
+          ))}
+        </dl>
+        <div class="playground-writes" aria-hidden="true">
+          {latest.map(({ value, via, outcome }) => (
+            <i
+              key={value}
+              class={`playground-write is-${outcome}`}
+              title={`Write of ${value} through ${via}: ${outcome}`}
+            />
+          ))}
         </div>
-        <VerdictText verdict={verdict} />
       </div>
     </Section>
   );

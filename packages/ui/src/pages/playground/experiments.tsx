@@ -1,6 +1,7 @@
 /** Suggests experiments to a newcomer. Each has two clicks: one injects a fault, and one heals it. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { Button } from '../../kit/index.js';
 import type { MemberActionKind, PlaygroundState } from '../../protocol/playground.js';
@@ -95,6 +96,11 @@ function targetsOf({ target }: Experiment, { members, leader }: PlaygroundState)
   return followers.slice(target === 'follower' ? -1 : -Math.ceil(members.length / 2)).map(({ name }) => name);
 }
 
+async function heal(): Promise<void> {
+  await call('playground/reads', { consistency: 'linearizable' });
+  await call('playground/cluster', { kind: 'heal' });
+}
+
 export function Experiments({
   state,
   onChoose,
@@ -119,18 +125,23 @@ export function Experiments({
   };
 
   const end = async (): Promise<void> => {
-    if (isSerializable) await call('playground/reads', { consistency: 'linearizable' });
-    await call('playground/cluster', { kind: 'heal' });
+    await heal();
     move(1);
   };
 
   const isHealthy =
+    state.clients.consistency === 'linearizable' &&
     state.links.every((link) => link.state === 'normal') &&
     state.members.every(({ pid, process }) => pid !== undefined && process !== 'paused');
+  // Other buttons end an experiment too, such as "Start afresh".
+  useEffect(() => {
+    if (isHealthy) progress.value = { ...progress.peek(), isBroken: false };
+  }, [isHealthy]);
+
   const next = (): readonly [text: string, click?: () => Promise<unknown>] => {
     if (isBroken) return [healLabel, end];
     if (state.members.length < 3) return ['Add a member first', () => call('playground/cluster', { kind: 'add' })];
-    if (!isHealthy) return ['Heal the cluster first', () => call('playground/cluster', { kind: 'heal' })];
+    if (!isHealthy) return ['Heal the cluster first', heal];
     return targets.length === 0 ? ['Waiting for the cluster'] : [`${verb} ${targets.join(', ')}`, begin];
   };
   const [text, click] = next();
@@ -142,8 +153,8 @@ export function Experiments({
         <span class="label">
           Experiment {place + 1} of {EXPERIMENTS.length}
         </span>
-        <Button kind="quiet" small icon="left" label="Previous experiment" onClick={() => move(-1)} />
-        <Button kind="quiet" small icon="right" label="Next experiment" onClick={() => move(1)} />
+        <Button kind="quiet" small repeats icon="left" label="Previous experiment" onClick={() => move(-1)} />
+        <Button kind="quiet" small repeats icon="right" label="Next experiment" onClick={() => move(1)} />
       </div>
       <p>{isBroken ? observation : question}</p>
       <Button kind="primary" disabled={click === undefined} onClick={click}>

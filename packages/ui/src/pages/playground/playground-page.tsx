@@ -6,7 +6,7 @@ import { formatDuration, formatTime } from '../../common/format.js';
 import { useStream } from '../../common/stream.js';
 import { Button, confirm, ErrorState, Loading, Notice, Page, Section, Status } from '../../kit/index.js';
 import type { PlaygroundEvent, PlaygroundState, PlaygroundUpdate } from '../../protocol/playground.js';
-import { Clients } from './clients.js';
+import { Clients, Verdict } from './clients.js';
 import { toneOf } from './common.js';
 import { Controls } from './controls.js';
 import { Experiments } from './experiments.js';
@@ -72,7 +72,7 @@ export function PlaygroundPage(): VNode {
     choose((name) => name ?? next.state.leader);
   });
 
-  if (update === undefined) {
+  if (update === undefined || error !== undefined) {
     return <Page title="Playground">{error === undefined ? <Loading /> : <ErrorState error={error} />}</Page>;
   }
 
@@ -113,6 +113,7 @@ export function PlaygroundPage(): VNode {
         </div>
         <div class="playground-side">
           {state.phase !== 'lost' && <Experiments state={state} onChoose={choose} />}
+          <Verdict verdict={state.clients.verdict} isLost={state.phase === 'lost'} />
           <Events events={events} />
         </div>
       </div>
