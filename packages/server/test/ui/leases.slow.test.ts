@@ -83,14 +83,23 @@ test('locks and leases are paginated', async (t) => {
   );
 });
 
-test('revoking a lease fails if its key count has changed since the caller read it', async (t) => {
+test('revoking a lease fails if its keys have changed since the caller read it', async (t) => {
   const { store, page } = await runPage(t);
   await leaseWith(store, -5n, 'a', 'b');
   const { lease } = await page.call('lease', { id: '-5' });
   assert.deepEqual([lease.keyCount, lease.keys[1].text, lease.isOfKey], [2, 'b', false]);
-  const revoke = (id: string, keyCount: number): Promise<string> => page.outcome('lease/revoke', { id, keyCount });
+  const revoke = (id: string, digest: string): Promise<string> => page.outcome('lease/revoke', { id, digest });
+  await store.kv.delete('b');
+  await store.kv.put('b', 'created again', { lease: -5n });
+  const { digest } = (await page.call('lease', { id: '-5' })).lease;
+  await store.kv.put('a', 'a new value is no new key', { lease: -5n });
   assert.deepEqual(
-    [await revoke('-5', 1), await revoke('five', 2), await revoke('-5', 2), await revoke('-5', 2)],
+    [
+      await revoke('-5', lease.digest),
+      await revoke('five', digest),
+      await revoke('-5', digest),
+      await revoke('-5', digest),
+    ],
     ['409 conflict', '400 invalid-argument', '200', '404 not-found'],
   );
   assert.equal(await store.kv.get('a'), undefined);
@@ -111,11 +120,14 @@ test('users see only the locks and leases whose keys they can read', async (t) =
   assert.deepEqual([leases.rows.map(({ id }: Lease) => id), leases.total], [['1', '5', '7'], 3]);
   const hidden = [
     await anna.call('leases', { filter: 'secret' }),
-    await anna.call('lock', { name: 'b/lock' }),
+    await anna.outcome('lock', { name: 'b/lock' }),
+    await anna.outcome('lock/break', { name: 'b/lock', lease: '2', revision: 3 }),
     await anna.call('lease', { id: '3' }),
   ];
-  assert.deepEqual(hidden, [{ rows: [], total: 0 }, {}, {}]);
-  const revocations = ['2', '5', '1'].map((id) => anna.outcome('lease/revoke', { id, keyCount: 1 }));
+  assert.deepEqual(hidden, [{ rows: [], total: 0 }, '403 permission-denied', '403 permission-denied', {}]);
+  const revocations = ['2', '5', '1'].map(async (id) =>
+    anna.outcome('lease/revoke', { id, digest: (await anna.call('lease', { id })).lease?.digest ?? '' }),
+  );
   assert.deepEqual(await Promise.all(revocations), ['404 not-found', '403 permission-denied', '200']);
   assert.equal((await (await page.logIn('root')).call('leases')).total, 5);
 });
@@ -131,4 +143,11 @@ test('lease and lock listings return fewer entries per page when the keys are lo
     const second = await page.call(name, { after: first.next });
     assert.deepEqual([first.rows.length, second.rows.length, second.next], [7, 1, undefined], name);
   }
+});
+
+test('the filters of locks and leases ignore the case of any letter', async (t) => {
+  const { store, page } = await runPage(t);
+  await leaseWith(store, 1n, 'Überweisung/1');
+  await leaseWith(store, 2n, 'other/2');
+  for (const name of ['locks', 'leases']) assert.equal((await page.call(name, { filter: 'überw' })).total, 1, name);
 });

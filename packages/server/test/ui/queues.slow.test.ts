@@ -1,11 +1,15 @@
 /** Tests the web page's calls about queues and schedules. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { op, type Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 
 type Row = Readonly<Record<string, unknown>>;
+
+/** A `seenRevision` that no write of a test exceeds. */
+const LATEST = 2 ** 40;
 
 /** Follows the cursors of a list, and returns one field of its rows. */
 async function all(page: PageClient, call: string, request: object, field: string): Promise<unknown[]> {
@@ -39,7 +43,7 @@ test('the queue view shows job counts, the oldest ready job, and the jobs in exe
   await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
   const ids = idsTo(60).toReversed();
   for (const id of ids) await queue.add({ id }, { id });
-  await page.call('job/add', { queue: 'q', json: '"first"', id: 'urgent', priority: 2_097_152 });
+  await page.call('job/add', { queue: 'q', once: randomUUID(), json: '"first"', id: 'urgent', priority: 2_097_152 });
   const listed = await page.call('queues');
   const oldest = { waitedMs: listed.rows[0].oldest.waitedMs, isExact: true };
   const row = {
@@ -56,8 +60,8 @@ test('the queue view shows job counts, the oldest ready job, and the jobs in exe
   assert.deepEqual(listed, { rows: [row], total: 1 });
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'waiting' }, 'id'), ['urgent', ...ids]);
 
-  await page.call('job/change', { queue: 'q', id: 'a delayed', change: 'promote' });
-  await page.call('job/change', { queue: 'q', id: 'urgent', change: 'remove' });
+  await page.call('job/change', { queue: 'q', id: 'a delayed', change: 'promote', seenRevision: LATEST });
+  await page.call('job/change', { queue: 'q', id: 'urgent', change: 'remove', seenRevision: LATEST });
   await page.call('queue/change', { name: 'q', change: 'pause' });
   assert.deepEqual(await queue.counts(), {
     running: 0,
@@ -68,11 +72,11 @@ test('the queue view shows job counts, the oldest ready job, and the jobs in exe
     paused: true,
     ready: 0,
   });
-  assert.deepEqual(await page.call('job', { queue: 'q', id: 'urgent' }), {});
+  assert.equal((await page.call('job', { queue: 'q', id: 'urgent' })).job, undefined);
   const refusals = [
-    await page.outcome('job/change', { queue: 'q', id: '00001', change: 'retry' }),
-    await page.outcome('job/add', { queue: 'q', json: '1', id: '00001' }),
-    await page.outcome('job/add', { queue: 'q', json: '{' }),
+    await page.outcome('job/change', { queue: 'q', id: '00001', change: 'retry', seenRevision: LATEST }),
+    await page.outcome('job/add', { queue: 'q', once: randomUUID(), json: '1', id: '00001' }),
+    await page.outcome('job/add', { queue: 'q', once: randomUUID(), json: '{' }),
     await page.outcome('jobs', { queue: 'q', state: 'lost' }),
   ];
   assert.deepEqual(refusals, ['404 not-found', '409 conflict', '400 invalid-argument', '400 invalid-argument']);
@@ -85,13 +89,16 @@ test('jobs in the same group are listed in insertion order, regardless of id and
   await queue.add(0, { id: 'early' });
   await queue.addMany(['c', 'b', 'a'].map((id) => ({ value: 0, id, group })));
   await queue.add(0, { id: 'late' });
-  await page.call('job/add', { queue: 'q', json: '0', id: 'urgent', group, priority: 5 });
+  await page.call('job/add', { queue: 'q', once: randomUUID(), json: '0', id: 'urgent', group, priority: 5 });
   await queue.add(0, { id: 'other', group: 'other', priority: 1 });
   const waiting = (field: string): Promise<unknown[]> => all(page, 'jobs', { queue: 'q', state: 'waiting' }, field);
   const order = ['other', 'early', 'c', 'late', 'b', 'a', 'urgent'];
   assert.deepEqual(await waiting('id'), order);
   assert.deepEqual(await waiting('group'), ['other', undefined, group, undefined, group, group, group]);
-  assert.equal(await page.outcome('job/add', { queue: 'q', json: '0', group: '' }), '400 invalid-argument');
+  assert.equal(
+    await page.outcome('job/add', { queue: 'q', once: randomUUID(), json: '0', group: '' }),
+    '400 invalid-argument',
+  );
 
   await queue.pause();
   const stopping = new AbortController();
@@ -120,7 +127,7 @@ test('a large job result is truncated in the job list but shown in full in the j
   assert.deepEqual([job.state, job.doneAt, job.result.json], ['done', last?.doneAt, `"${result}"`]);
 
   await page.call('jobs/change-failed', { queue: 'q', change: 'remove', seenRevision: shown.revision });
-  await page.call('job/change', { queue: 'q', id: '00005', change: 'remove' });
+  await page.call('job/change', { queue: 'q', id: '00005', change: 'remove', seenRevision: LATEST });
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'done' }, 'id'), idsTo(5));
 });
 
@@ -230,9 +237,10 @@ const reads = (name: string): Record<string, object> => ({
 
 const writes = (name: string): Record<string, object> => ({
   'queue/change': { name, change: 'pause' },
-  'job/add': { queue: name, json: '1' },
-  'job/change': { queue: name, id: 'j', change: 'remove' },
-  'schedule/change': { name, change: 'trigger' },
+  'job/add': { queue: name, once: randomUUID(), json: '1' },
+  'job/change': { queue: name, id: 'j', change: 'remove', seenRevision: LATEST },
+  'schedule/change': { name, change: 'resume' },
+  'schedule/trigger': { name, once: randomUUID() },
 });
 
 test('users can view and change only the queues and schedules that their permissions cover', async (t) => {
@@ -356,4 +364,19 @@ test('jobs can be listed, retried and removed by group', async (t) => {
   for (const state of ['waiting', 'failed']) await change('jobs/remove-group', { state });
   const { waiting, failed } = await store.queue('q').counts();
   assert.deepEqual([waiting, failed], [1, 490]);
+});
+
+test('the ready jobs of a long queue with groups are counted exactly, or not at all', async (t) => {
+  const { store, page } = await runPage(t);
+  const readyOf = async (name: string, groups: number, delaysMs: readonly number[]): Promise<unknown[]> => {
+    const jobs = idsTo(groups).flatMap((group) => delaysMs.map((delayMs) => ({ value: 0, group, delayMs })));
+    await store.queue(name).addMany(jobs);
+    const [row] = (await page.call('queues', { filter: name })).rows;
+    return [(await page.call('queue', { name })).queue.ready, row.ready];
+  };
+  const day = 86_400_000;
+  assert.deepEqual(await readyOf('delayed-rest', 100, [0, day, day, day, day]), [100, 100]);
+  assert.deepEqual(await readyOf('delayed-first', 200, [day, 0]), [0, 0]);
+  assert.deepEqual(await readyOf('long-groups', 20, Array<number>(600).fill(0)), [20, undefined]);
+  assert.deepEqual(await readyOf('many-groups', 3_000, [0, 0]), [3_000, undefined]);
 });

@@ -96,7 +96,7 @@ test('listings tolerate invalid queue names and malformed worker and job records
       ['large', 'a "value": ,'],
     ],
   );
-  await page.call('job/change', { queue: 'q', id: 'large', change: 'retry' });
+  await page.call('job/change', { queue: 'q', id: 'large', change: 'retry', seenRevision: store.door.header.revision });
   assert.equal(String((await store.kv.get('q/jobs/large'))?.value), `{"value":${HEAVY},"failures":0}`);
 });
 
@@ -133,7 +133,10 @@ test('the web UI runs key reads one at a time and rejects overly complex JSON', 
   });
   await Promise.all(Array.from({ length: 16 }, () => page.call('keys/get', { key: 'a' })));
   assert.equal(views.most, 1);
-  await assert.rejects(page.call('job/add', { queue: 'q', json: HEAVY }), /too complex: the limit is 100000/);
+  await assert.rejects(
+    page.call('job/add', { queue: 'q', json: HEAVY, once: 'a' }),
+    /too complex: the limit is 100000/,
+  );
   await assert.rejects(
     page.call('job/add', { queue: 'q', more: JSON.parse(HEAVY) }),
     /too complex: the limit is 20000/,

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
-import { browserTest, checkAccessibility, type Page } from './harness.js';
+import { goTo, loseNextResponse, press, sees } from './actions.js';
+import { browserTest, checkAccessibility, type Page, screenshot } from './harness.js';
 
 function rowOf(page: Page, name: string): ReturnType<Page['getByRole']> {
   return page.getByRole('table', { name: 'Members' }).getByRole('row').filter({ hasText: name });
@@ -37,7 +38,10 @@ browserTest('the overview shows the new leader after the old one is killed', asy
     )
     .waitFor();
   await page.getByText(`${leader.name} cannot be reached from ${member.name}`).waitFor();
-  await rowOf(page, leader.name).getByText('Unreachable').waitFor();
+  await page.setViewportSize({ width: 1280, height: 800 });
+  const state = rowOf(page, leader.name).getByRole('cell', { name: /^Unreachable for/ });
+  assert.ok(await state.evaluate((cell) => cell.scrollWidth <= cell.clientWidth));
+  await screenshot(page, 'unreachable');
   await page
     .getByRole('img', { name: new RegExp(`${leader.name} led for .*, until`) })
     .first()
@@ -97,6 +101,7 @@ browserTest(
       .getByRole('alert')
       .getByText(/caught up|in sync|behind/)
       .waitFor();
+    if (mode === 'plain') await page.getByRole('alert').getByText(html).waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await page.getByRole('button', { name: 'Remove', exact: true }).click();
     await page.getByRole('dialog').getByText('This member is a learner, so the quorum will not change.').waitFor();
@@ -107,7 +112,39 @@ browserTest(
       .click();
     await rowOf(page, 'Unreachable').waitFor({ state: 'detached' });
     assert.equal((await cluster.members()).members.length, 3);
+    await goTo(page, 'overview');
+    if (mode === 'plain') await page.getByRole('listitem').getByText(`${html} was removed`).waitFor();
   },
+);
+
+browserTest(
+  'a change of members that is repeated after a lost response changes nothing more',
+  async ({ site, store, open }) => {
+    const { cluster } = store.client;
+    const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
+    const page = await open('members');
+    await begin(page, target, 'Make leader');
+    await loseNextResponse(page, 'members/transfer-leadership');
+    await press(page, `Make ${target} the leader`);
+    await sees(page, 'The member did not respond.');
+    const { term } = (await site.cluster.member(target).status()) ?? assert.fail();
+    await press(page, `Make ${target} the leader`);
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    assert.equal((await site.cluster.member(target).status())?.term, term);
+
+    const peerUrls = [`http://127.0.0.1:${(await freePorts(1))[0]}`];
+    const addLearner = (): Promise<unknown> => waitUntil(() => cluster.add(peerUrls, { isLearner: true }), 'a learner');
+    await addLearner();
+    await begin(page, 'Unreachable', 'Remove');
+    await loseNextResponse(page, 'members/remove');
+    const sent = page.waitForRequest('**/members/remove');
+    await press(page, /^Remove \w+/);
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    await addLearner();
+    assert.equal((await page.request.fetch(await sent)).status(), 404);
+    await cluster.remove(((await cluster.members()).members.find(({ isLearner }) => isLearner) ?? assert.fail()).id);
+  },
+  ['plain'],
 );
 
 browserTest('the watchers page lists a stalled watcher first', async ({ site, store, open, mode, t }) => {

@@ -1,6 +1,5 @@
 /** The page as `quorate dev`, `quorate ui` and an application serve it, and what another origin can do with it. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
@@ -8,36 +7,14 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { openStandalone } from '@quorate/replica';
 import { expressPage } from '@quorate/server/page';
-import { TestCa, waitUntil } from '@quorate/testkit';
+import { TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import express from 'express';
 import { tabTest } from './harness.js';
-
-const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
-
-/** Starts a command, and resolves with the address of the page that it prints. */
-async function pageOf(
-  t: TestContext,
-  ...argv: readonly string[]
-): Promise<{ url: string; stop: () => Promise<unknown> }> {
-  const child = spawn(process.execPath, [BIN, ...argv], { env: {} });
-  const exited = once(child, 'exit');
-  const stop = async (): Promise<unknown> => {
-    child.kill('SIGINT');
-    return (await exited)[0];
-  };
-  t.after(stop);
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += String(chunk)));
-  const url = await waitUntil(() => /^ {2}(http:\S+\/)\n/m.exec(output)?.[1], 'the address', {
-    evidence: () => output,
-  });
-  return { url, stop };
-}
+import { pageOf } from './page-command.js';
 
 async function listen(t: TestContext, listener: RequestListener): Promise<string> {
   const server = createServer(listener);

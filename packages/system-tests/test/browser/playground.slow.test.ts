@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { waitUntil } from '@quorate/testkit';
 import type { Locator } from 'playwright-core';
 import { isWhole, startPlayground } from '../playground/running.js';
-import { checkAccessibility, tabTest } from './harness.js';
+import { press, sees } from './actions.js';
+import { checkAccessibility, screenshot, tabTest } from './harness.js';
 
 tabTest('the playground cluster recovers from every fault injected through the web UI', async ({ t, openUrl }) => {
   const { url, until, output } = await startPlayground(t);
@@ -86,9 +87,34 @@ tabTest('the playground cluster recovers from every fault injected through the w
   await choose('node4');
   await control('Wipe node4').click();
   await page.getByText('This cluster cannot recover: 2 of its 3 voters lost their data.').waitFor();
+  await page.getByRole('radio', { name: 'Linearizable reads' }).click();
+  await sees(page, 'No verdict on the loss');
   await click('Start a new cluster');
   await until(({ phase, members: [, second] }) => phase === 'running' && second?.name === 'node2');
   await recovered();
   await page.getByRole('status').getByText('Linearizable', { exact: true }).waitFor();
   assert.doesNotMatch(output(), /error/);
+});
+
+tabTest('an experiment leaves nothing behind for the next one', async ({ t, openUrl }) => {
+  const { url, until } = await startPlayground(t);
+  const page = await openUrl(url, { width: 1280, height: 800 });
+  await press(page, 'Previous experiment');
+  await press(page, /^Read serializably and isolate/);
+  const verdict = page.getByRole('status').filter({ hasText: 'Not linearizable' });
+  assert.ok(((await verdict.boundingBox())?.y ?? Infinity) < 700, 'the verdict is in view');
+  await screenshot(page, 'playground');
+
+  await press(page, 'Next experiment');
+  await press(page, 'Heal the cluster first');
+  await until((state) => isWhole(state) && state.clients.consistency === 'linearizable');
+  const experiment = page.getByRole('region', { name: 'Experiments' });
+  const kill = experiment.getByRole('button', { name: /^Kill node/, disabled: false });
+  await kill.press('Enter');
+  await sees(page, 'Start it again');
+  await page.getByRole('status').getByText('Linearizable', { exact: true }).waitFor();
+
+  await press(page, 'Start afresh');
+  await page.getByRole('dialog').getByRole('button', { name: 'Start afresh' }).press('Enter');
+  await kill.waitFor();
 });

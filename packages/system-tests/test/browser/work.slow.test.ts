@@ -1,25 +1,14 @@
 /** Tests the pages of queues, schedules, locks and leases in a browser. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import type { TestContext } from 'node:test';
 import { JobError } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import { press, signalOf } from './actions.js';
 import { browserTest, checkAccessibility, type Page, screenshot } from './harness.js';
 
 /** The harness fails a test whose page loads this image. */
 const HTML = '<img src="http://localhost:1/x"><b>bold</b>';
 const ttlMs = 600_000;
-
-/** Returns a signal that ends the test's workers and locks. */
-function signalOf(t: TestContext): AbortSignal {
-  const stopping = new AbortController();
-  t.after(() => stopping.abort());
-  return stopping.signal;
-}
-
-function press(page: Page, name: string): Promise<void> {
-  return page.getByRole('button', { name, exact: true }).click();
-}
 
 async function assertNoMarkup(page: Page): Promise<void> {
   assert.equal(await page.locator('.page img, .page b').count(), 0);
@@ -154,7 +143,7 @@ browserTest(
     await waitUntil(async () => (await store.scheduled(name).status()) !== undefined, 'the process takes part');
     const page = await open('schedules?filter=yearly/');
     await page.getByText('At 04:30, on day 29 of the month, only in February').click();
-    await page.getByLabel('Details').getByText('Asia/Tokyo').waitFor();
+    await page.getByLabel('Details').getByText('Asia/Tokyo', { exact: true }).waitFor();
     await press(page, 'Run now');
     await page.getByLabel('Details').getByText(`no bank ${HTML}`).waitFor();
     await page.getByLabel('Details').getByRole('img', { name: '1 run, 1 failed' }).waitFor();
@@ -210,6 +199,8 @@ browserTest(
     }
     await page.evaluate("location.hash = '#/queues?name=work-bob/queue'");
     await page.getByText('You do not have permission to view this').waitFor();
+    await page.evaluate(`location.hash = '#/locks?lock=${btoa('work-bob/lock')}'`);
+    await page.getByLabel('Details').getByText('You do not have permission to view this').waitFor();
     await Promise.all(locks.map((lock) => lock.release()));
   },
   ['secure'],
@@ -257,8 +248,10 @@ browserTest(
       'job/change': { queue, id: 'j', change: 'remove' },
       'jobs/change-failed': { queue, change: 'retry' },
       'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
-      'schedule/change': { name: 's', change: 'trigger' },
-      'lease/revoke': { id: '1', keyCount: 0 },
+      'schedule/change': { name: 's', change: 'pause' },
+      'schedule/trigger': { name: 's' },
+      'lock/break': { name: 'l' },
+      'lease/revoke': { id: '1' },
     };
     for (const [name, request] of Object.entries(changes)) {
       const { body } = await site.call(name, request, { member: site.cluster.member('node3') });

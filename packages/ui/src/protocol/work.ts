@@ -29,8 +29,10 @@ export interface QueueRow extends Readonly<Record<UnfinishedJobState, number>> {
   readonly done?: number | undefined;
   readonly workers: number;
   readonly paused: boolean;
-  /** Number of waiting jobs that could start now. */
-  readonly ready: number;
+  /** Number of waiting jobs that could start now. Absent if there are too many grouped jobs to count them. */
+  readonly ready?: number | undefined;
+  /** A worker's rate limit, if those of all workers let no job start now. */
+  readonly usedUp?: Worker['rateLimit'];
   /** The wait of the oldest ready job. `isExact` is false in a large queue, which may have an older one. */
   readonly oldest?: { readonly waitedMs: number; readonly isExact: boolean } | undefined;
   /** Description of an invalid stored record of the queue. */
@@ -158,6 +160,8 @@ export interface Lease extends LeaseTimes {
   readonly keyCount: number;
   /** The first keys. */
   readonly keys: readonly JsonBytes[];
+  /** A digest of `keyCount` and `keys`. It also changes if a key is deleted and created again. */
+  readonly digest: string;
 }
 
 /** The queues or schedules that have a problem. */
@@ -181,13 +185,18 @@ export interface WorkProblems {
   readonly failedSchedules: AffectedNames;
 }
 
+/** The response to a call with `once`, a random text that makes a repeated request change nothing. */
+export interface OnceResponse {
+  readonly isRepeat: boolean;
+}
+
 export type WorkCalls = {
   'work/problems': { request: EmptyObject; response: WorkProblems };
   queues: { request: NamesRequest; response: Paged<QueueRow> };
-  /** The counts are as of `revision` or later. `usedUp` is a worker's rate limit that lets no job start now. */
+  /** The counts are as of `revision` or later. `isUnknown` says that the store has no trace of the queue. */
   queue: {
     request: { name: string };
-    response: { queue: QueueRow; workers: readonly Worker[]; usedUp?: Worker['rateLimit']; revision: number };
+    response: { queue: QueueRow; workers: readonly Worker[]; isUnknown: boolean; revision: number };
   };
   'queue/groups': { request: { name: string }; response: LargestGroups };
   'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: EmptyObject };
@@ -210,34 +219,56 @@ export type WorkCalls = {
     };
     response: { changed: number; next?: string | undefined };
   };
-  /** Removes some of a group's jobs in one state, and is repeated for as long as it returns a `next`. */
+  /** Like `jobs/change-failed`, but removes a group's jobs in any one state. With `countOnly`, it only counts them. */
   'jobs/remove-group': {
-    request: { queue: string; state: JobState; group: string; seenRevision: number; after?: string | undefined };
+    request: {
+      queue: string;
+      state: JobState;
+      group: string;
+      countOnly?: boolean | undefined;
+      seenRevision: number;
+      after?: string | undefined;
+    };
     response: { changed: number; next?: string | undefined };
   };
-  /** `job` is absent if the job is removed, or done and not kept. `lease` belongs to the claim of a running job. */
-  job: { request: { queue: string; id: string }; response: { job?: Job | undefined; lease?: LeaseTimes | undefined } };
-  'job/change': { request: { queue: string; id: string; change: JobChange }; response: EmptyObject };
+  /**
+   * `job` is absent if the job is removed, or done and not kept. `lease` belongs to the claim of a running job. `ahead`
+   * is the id of the first job of its group, if that is another.
+   */
+  job: {
+    request: { queue: string; id: string };
+    response: { job?: Job | undefined; lease?: LeaseTimes | undefined; ahead?: string | undefined; revision: number };
+  };
+  /** Fails with `conflict` if the job has been written, claimed or delayed since `seenRevision`. */
+  'job/change': {
+    request: { queue: string; id: string; change: JobChange; seenRevision: number };
+    response: EmptyObject;
+  };
+  /** `once` is also the default of `id`. */
   'job/add': {
     request: {
       queue: string;
       json: string;
+      once: string;
       id?: string | undefined;
       group?: string | undefined;
       delayMs?: number;
       priority?: number;
     };
-    response: { id: string };
+    response: OnceResponse & { id: string };
   };
   schedules: { request: NamesRequest; response: Paged<Schedule> };
   schedule: { request: { name: string }; response: { schedule?: Schedule | undefined } };
-  'schedule/change': { request: { name: string; change: 'trigger' | 'pause' | 'resume' }; response: EmptyObject };
+  'schedule/change': { request: { name: string; change: 'pause' | 'resume' }; response: EmptyObject };
+  'schedule/trigger': { request: { name: string; once: string }; response: OnceResponse };
   locks: { request: NamesRequest; response: Paged<Lock> };
   /** `lock` is absent if nobody holds the lock. */
   lock: { request: { name: BytesArgument }; response: { lock?: Lock | undefined } };
+  /** Deletes one holder's key, and leaves its lease. Fails with `conflict` unless the key is that of `revision`. */
+  'lock/break': { request: { name: BytesArgument; lease: string; revision: number }; response: EmptyObject };
   /** Lists the leases in the order of their grants. `filter` applies to ids and keys. */
   leases: { request: NamesRequest; response: Paged<Lease> };
   lease: { request: { id: string }; response: { lease?: Lease | undefined } };
-  /** Fails with `conflict` unless the lease still has `keyCount` keys. */
-  'lease/revoke': { request: { id: string; keyCount: number }; response: EmptyObject };
+  /** Fails with `conflict` unless the lease still has the `digest` that `lease` has returned. */
+  'lease/revoke': { request: { id: string; digest: string }; response: EmptyObject };
 };

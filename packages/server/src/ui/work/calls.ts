@@ -8,13 +8,14 @@ import { bytesArgument, checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { parsedJson } from '../common/json.js';
 import { largestGroups } from './groups.js';
+import { addJob, changeJob } from './job-changes.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
-import { listLocks, showLock } from './locks.js';
+import { breakLock, listLocks, showLock } from './locks.js';
 import { changeFailed, removeGroup } from './many-jobs.js';
 import { NAME_LIST_ARGUMENTS } from './pages.js';
 import { findProblems } from './problems.js';
-import { addJob, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
-import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
+import { listJobs, listQueues, showJob, showQueue } from './queues.js';
+import { changeSchedule, listSchedules, showSchedule, triggerSchedule } from './schedules.js';
 
 const { name } = checks;
 const after = checks.optional(checks.text);
@@ -53,15 +54,20 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
     { queue: name, change: checks.oneOf('retry', 'remove'), group: checks.optional(group), seenRevision, after },
     changeFailed,
   ),
-  'jobs/remove-group': write({ queue: name, state, group, seenRevision, after }, removeGroup),
+  'jobs/remove-group': write(
+    { queue: name, state, group, countOnly: checks.optional(checks.flag), seenRevision, after },
+    removeGroup,
+  ),
   job: read({ queue: name, id: name }, showJob),
-  'job/change': write({ queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove') }, (given, context) =>
-    emptyResponseAfter(changeJob(given, context)),
+  'job/change': write(
+    { queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove'), seenRevision },
+    (given, context) => emptyResponseAfter(changeJob(given, context)),
   ),
   'job/add': write(
     {
       queue: name,
       json,
+      once: name,
       id: checks.optional(name),
       group: checks.optional(checks.text),
       delayMs: checks.optional(checks.ttlMs(0)),
@@ -74,18 +80,22 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
   schedule: read({ name }, async (given, context) => ({
     schedule: await showSchedule(given.name, context),
   })),
-  'schedule/change': write({ name, change: checks.oneOf('trigger', 'pause', 'resume') }, (given, context) =>
+  'schedule/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, context) =>
     emptyResponseAfter(changeSchedule(given, context)),
   ),
+  'schedule/trigger': write({ name, once: name }, triggerSchedule),
 
   locks: read(NAME_LIST_ARGUMENTS, listLocks, { isSlow: true }),
   lock: read({ name: bytesArgument }, async (given, context) => ({
     lock: await showLock(given.name.toString('latin1'), context),
   })),
+  'lock/break': write({ name: bytesArgument, lease: leaseId, revision: seenRevision }, (given, context) =>
+    emptyResponseAfter(breakLock(given, context)),
+  ),
 
   leases: read(NAME_LIST_ARGUMENTS, listLeases, { isSlow: true }),
   lease: read({ id: leaseId }, ({ id }, context) => ({ lease: showLease(id, context) })),
-  'lease/revoke': write({ id: leaseId, keyCount: checks.count }, ({ id, keyCount }, context) =>
-    emptyResponseAfter(revokeLease(id, keyCount, context)),
+  'lease/revoke': write({ id: leaseId, digest: checks.text }, ({ id, digest }, context) =>
+    emptyResponseAfter(revokeLease(id, digest, context)),
   ),
 };

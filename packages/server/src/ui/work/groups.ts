@@ -1,14 +1,13 @@
 /** Finds a queue's largest groups. A group costs a few lookups, however many jobs it has. */
 import type { Store } from '@quorate/api';
-import { isGroup, QueueKeys, queuedIdsOfGroup } from '@quorate/api/internal';
+import { isGroup, QueueKeys } from '@quorate/api/internal';
 import { BYTES_PER_WORK, SEEK_WORK } from '@quorate/store/browse/view';
 import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { JobGroup, LargestGroups } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { boundedStore, readOrFallback } from './bounded-store.js';
-import { keyOf, rowsOf } from './pages.js';
-import { countUnderPrefix } from './problems.js';
-import { jobOf, READ_BYTES_MAX, SORTED_MAX } from './queues.js';
+import { countUnderPrefix, keyOf, rowsOf } from './pages.js';
+import { firstIdOfGroup, jobOf, READ_BYTES_MAX } from './queues.js';
 import { inSlices } from './slices.js';
 
 /** Maximum numbers of groups to compare and to show. */
@@ -73,10 +72,7 @@ async function firstJobOf(
   group: JobGroup,
   signal: AbortSignal,
 ): Promise<JobGroup['first']> {
-  const groupPrefix = keys.groupPrefix(group.name);
-  let id = (await store.kv.get(groupPrefix, { signal }))?.value.toString();
-  // The key that names the group's current job does not exist until a worker runs.
-  if (id === undefined && group.jobs <= SORTED_MAX) [id] = await queuedIdsOfGroup(store, groupPrefix, { signal });
+  const id = await firstIdOfGroup(store, keys.groupPrefix(group.name), signal);
   const job = id === undefined ? undefined : await jobOf(store, keys, id, signal);
   return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt };
 }

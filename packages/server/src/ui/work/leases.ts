@@ -2,6 +2,8 @@
  * Reads and revokes leases. A caller sees a lease if the caller may read all of its keys. A lease without keys shows
  * only to root and to the user who created it.
  */
+import { hash } from 'node:crypto';
+import { op, StoreError, when } from '@quorate/api';
 import type { Key, LeaseId } from '@quorate/store';
 import {
   type BrowseView,
@@ -13,7 +15,7 @@ import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protoco
 import { jsonKey } from '../common/bytes.js';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
-import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
+import { keyMatcherOf, keyOf, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
 
 /** Maximum number of keys listed for one lease. */
@@ -55,7 +57,15 @@ function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: PageCa
     if (keys.push(key) >= keysMax || bytes >= KEY_BYTES_MAX) break;
   }
   const isOfKey = leases.get(id)?.ttlMs !== undefined;
-  return { ...(leaseTimesOf(id, context) as LeaseTimes), isOfKey, keyCount: attached.size, keys: keys.map(jsonKey) };
+  const created = keys.map((key) => context.door.store().get(key)?.createRevision);
+  const digest = hash('sha256', JSON.stringify([attached.size, keys, created]));
+  return {
+    ...(leaseTimesOf(id, context) as LeaseTimes),
+    isOfKey,
+    keyCount: attached.size,
+    keys: keys.map(jsonKey),
+    digest,
+  };
 }
 
 function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView): IncrementalTask<boolean> {
@@ -69,7 +79,7 @@ function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView):
 /** The cursor is the number of rows on earlier pages, because the order of grants has no key to continue from. */
 export function listLeases({ filter = '', after }: NamesRequest, context: PageCallContext): Promise<Paged<Lease>> {
   const from = Math.max(0, Math.trunc(Number(after)) || 0);
-  const matches = matcherOf(keyOf(filter));
+  const matches = keyMatcherOf(filter);
   const seesAll = isRoot(context);
 
   return inSlices(context, function* (view) {
@@ -106,13 +116,33 @@ export function showLease(id: LeaseId, context: PageCallContext): Lease | undefi
   }
 }
 
-/**
- * `keyCount` is the number of keys that the user has confirmed. The store cannot check it atomically, so a key may
- * still be attached before the revocation.
- */
-export async function revokeLease(id: LeaseId, keyCount: number, context: PageCallContext): Promise<void> {
+/** Deletes a key that still has this lease and this creation. Returns false if there is none. */
+export async function deleteLeasedKey(
+  key: Buffer,
+  { lease, revision }: { readonly lease: LeaseId; readonly revision: number },
+  { store, signal }: PageCallContext,
+): Promise<boolean> {
+  const txn = store.txn().when(when.lease(key, '=', lease), when.createRevision(key, '=', revision));
+  return (await txn.do(op.delete(key)).commit({ signal })).succeeded;
+}
+
+/** `digest` stands for the keys that the user has confirmed. */
+export async function revokeLease(id: LeaseId, digest: string, context: PageCallContext): Promise<void> {
+  const changed = conflict('the lease was not revoked, because its keys have changed');
   const lease = showLease(id, context);
   if (lease === undefined) throw notFound('lease not found; it may have expired or been revoked');
-  if (lease.keyCount !== keyCount) throw conflict('the lease was not revoked because its keys have changed');
-  await context.store.leases.revoke(id, { signal: context.signal });
+  if (lease.digest !== digest) throw changed;
+
+  // A revocation has no conditions. A process could release its lock just now, and take another with the same lease.
+  // So a single key is deleted first: a process never reuses a lease whose key it has lost.
+  if (lease.keyCount === 1) {
+    const key = Buffer.from(lease.keys[0]?.base64 ?? '', 'base64');
+    const revision = context.door.store().get(key.toString('latin1'))?.createRevision ?? 0;
+    if (!(await deleteLeasedKey(key, { lease: id, revision }, context))) throw changed;
+  }
+
+  await context.store.leases.revoke(id, { signal: context.signal }).catch((error: unknown) => {
+    // The process may have revoked its lease on losing the key.
+    if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+  });
 }

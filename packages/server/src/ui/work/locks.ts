@@ -11,13 +11,14 @@ import {
   type IncrementalTask,
   RESULT_KEY_BYTES_MAX,
 } from '@quorate/store/browse/view';
-import type { Interval } from '@quorate/store/keyspace/key-ranges';
+import { type Interval, keyRangeOf } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Lock, LockWaiter, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 import type { PageCallContext } from '../common/call.js';
-import { leaseTimesOf } from './leases.js';
-import { keyOf, matcherOf, mayRead, PAGE_ROWS } from './pages.js';
+import { conflict } from '../common/errors.js';
+import { deleteLeasedKey, leaseTimesOf } from './leases.js';
+import { keyMatcherOf, mayRead, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
 
 /** Maximum number of holders and waiters shown for one lock. */
@@ -111,7 +112,7 @@ function countFitting(names: readonly Key[]): number {
 
 /** The cursor is a name with one character per byte. */
 export function listLocks({ filter = '', after }: NamesRequest, context: PageCallContext): Promise<Paged<Lock>> {
-  const matches = matcherOf(keyOf(filter));
+  const matches = keyMatcherOf(filter);
   return inSlices(context, function* (view) {
     const queues = new Map<Key, LockQueue>();
     /** The smallest names so far, in order: those of the page, and one more. */
@@ -144,7 +145,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
  * revision.
  */
 export async function showLock(name: Key, context: PageCallContext): Promise<Lock | undefined> {
-  if (!mayRead(context, lockKeyRangeOf(name))) return undefined;
+  context.requirePermission({ kind: 'watch', ...keyRangeOf(lockKeyRangeOf(name)) });
   return await inSlices(context, function* (view) {
     const queue = new LockQueue(WAITERS_MAX);
     for (
@@ -160,4 +161,15 @@ export async function showLock(name: Key, context: PageCallContext): Promise<Loc
 
     return lockOf(name, queue, context);
   });
+}
+
+/** Leaves the holder's lease alone, because an etcd client holds all its locks with one lease. */
+export async function breakLock(
+  { name, ...holder }: { readonly name: Buffer; readonly lease: LeaseId; readonly revision: number },
+  context: PageCallContext,
+): Promise<void> {
+  const key = Buffer.concat([name, Buffer.from(leaseSuffixOf(holder.lease))]);
+  if (!(await deleteLeasedKey(key, holder, context))) {
+    throw conflict('nothing was broken, because this holder has left');
+  }
 }

@@ -10,6 +10,7 @@ import {
   type JobWindow,
   jobOf,
   QueueKeys,
+  removeJob,
   unparsedJobIn,
   windowOf,
 } from '@quorate/api/internal';
@@ -19,7 +20,7 @@ import { boundedStore } from './bounded-store.js';
 import { READ_BYTES_MAX } from './queues.js';
 
 type Call = WorkCalls['jobs/change-failed'];
-type Request = Call['request'] & { readonly state: JobState };
+type Request = Call['request'] & { readonly state: JobState; readonly countOnly?: boolean | undefined };
 type JobRef = JobWindow['jobs'][number];
 
 /** Number of jobs that are changed at a time. */
@@ -90,7 +91,9 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
 
   const retry = ({ id }: JobRef): Promise<boolean> => queue.retry(id, { signal });
   const remove = async ({ id, revision }: JobRef): Promise<boolean> => {
-    if (state !== 'failed') return await queue.remove(id, { signal });
+    if (request.countOnly === true) return true;
+    const isIdle = state === 'running' ? [] : [when.absent(keys.of('claims', id))];
+    if (state !== 'failed') return await removeJob(store, keys, id, () => ({ signal }), isIdle);
     // Queue.remove() would also delete a job that somebody has retried meanwhile.
     const key = keys.of('failed', id);
     const isUnchanged = [when.createRevision(key, '=', revision), when.modRevision(key, '<', seenRevision + 1)];

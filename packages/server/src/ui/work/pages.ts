@@ -1,7 +1,7 @@
 /** Cuts lists of names into pages, and finds the names of the queues and schedules that the caller may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FieldChecks } from '@quorate/api/arguments';
-import type { Key } from '@quorate/store';
+import { type Key, rangeOf } from '@quorate/store';
 import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { type Interval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
@@ -31,6 +31,12 @@ export function matcherOf(filter: string = ''): (name: string) => boolean {
   return (name) => lower === '' || name.toLowerCase().includes(lower);
 }
 
+/** Like matcherOf(), for keys. They are decoded first, because bytes have no case beyond ASCII. */
+export function keyMatcherOf(filter: string): (key: Key) => boolean {
+  const matches = matcherOf(filter);
+  return (key) => filter === '' || matches(Buffer.from(key, 'latin1').toString());
+}
+
 export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest): Paged<string> {
   const matching = Array.from(names).filter(matcherOf(filter));
   const rest = matching.filter((name) => after === undefined || name > after).toSorted();
@@ -57,6 +63,12 @@ export async function rowsOf<Name, Row>(
 
 export function mayRead({ door }: PageCallContext, keys: Interval): boolean {
   return door.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
+}
+
+export function countUnderPrefix({ door }: PageCallContext, prefix: string): number {
+  const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
+  const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
+  return result.kind === 'range' ? result.count : 0;
 }
 
 export interface Registry<Row> {

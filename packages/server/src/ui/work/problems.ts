@@ -10,13 +10,12 @@ import {
   SCHEDULES_PREFIX,
   scheduleNameOf,
 } from '@quorate/api/internal';
-import { rangeOf } from '@quorate/store';
 import { BYTES_PER_WORK } from '@quorate/store/browse/view';
-import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { AffectedNames, WorkProblems } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
-import { keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';
+import { countUnderPrefix, keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';
 import { showSchedule } from './schedules.js';
 import { inSlices } from './slices.js';
 
@@ -50,12 +49,6 @@ function visitKeys(context: PageCallContext, prefix: string, visit: (key: Buffer
     }
     return keys.key !== undefined;
   });
-}
-
-export function countUnderPrefix({ door }: PageCallContext, prefix: string): number {
-  const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
-  const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
-  return result.kind === 'range' ? result.count : 0;
 }
 
 /** Whether jobs wait without a worker, by the rule of the metric `quorate_queue_unattended_jobs`. */

@@ -1,4 +1,4 @@
-/** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
+/** Reads queues and their jobs. The cost of each read has a limit, however long the queue is. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store } from '@quorate/api';
 import { truncateText } from '@quorate/api/common';
@@ -18,10 +18,10 @@ import {
 } from '@quorate/api/internal';
 import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
-import { conflict, notFound } from '../common/errors.js';
 import { boundedStore, readOrFallback, tooLargeMessageOf } from './bounded-store.js';
 import { leaseTimesOf } from './leases.js';
-import { listRows, PAGE_ROWS } from './pages.js';
+import { keyOf, listRows, PAGE_ROWS } from './pages.js';
+import { countBehind } from './ready-jobs.js';
 
 type RequestOf<Name extends keyof WorkCalls> = WorkCalls[Name]['request'];
 type ResponseOf<Name extends keyof WorkCalls> = WorkCalls[Name]['response'];
@@ -35,6 +35,8 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of characters of a job's value or result that a list shows. */
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
+/** Maximum number of grouped jobs among which the ready ones are counted: in a row of the list, and for one queue. */
+const COUNTED_MAX = { row: 2_000, queue: 20_000 } as const;
 /** Maximum bytes of one read: enough for the largest job plus a failed job with the same id. */
 export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 /** Max bytes of the records of a queue's workers, which are all parsed. */
@@ -44,15 +46,28 @@ const NOT_A_JOB_MESSAGE = 'this record is not a valid job, so no worker will run
 /** Prefix of a sorted list's cursor, which is an offset. The cursor of any other list is `>` and the last id. */
 const OFFSET_CURSOR_PREFIX = '#';
 
-async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
+async function rowOf(name: string, countedMax: number, store: Store, context: PageCallContext): Promise<QueueRow> {
+  const [{ signal }, keys] = [context, new QueueKeys(name)];
   try {
     const { oldestReadyMs: waitedMs, ...counts } = await store.queue(name).counts({ signal });
     const isExact = !isAgeSampled(counts);
-    return { name, ...counts, oldest: waitedMs === undefined ? undefined : { waitedMs, isExact } };
+    const row = { name, ...counts, oldest: waitedMs === undefined ? undefined : { waitedMs, isExact } };
+    if (counts.paused || counts.waiting === 0) return row;
+
+    const behind = isExact ? counts.waiting - counts.ready : await countBehind(keys, countedMax, context);
+    const ready = behind === undefined ? undefined : Math.max(0, counts.waiting - behind);
+    const workers = counts.workers === 0 ? [] : await workersOf(keys, context);
+    return { ...row, ready, usedUp: await exhaustedRateLimitOf(keys, workers, context) };
   } catch (error) {
     const problem = tooLargeMessageOf(error);
-    return { name, ...(await stateCountsOf(store, new QueueKeys(name), { signal })), ready: 0, problem };
+    return { name, ...(await stateCountsOf(store, keys, { signal })), ready: 0, problem };
   }
+}
+
+/** Returns undefined in place of an invalid record. */
+function workersOf(keys: QueueKeys, context: PageCallContext): Promise<readonly (Worker | undefined)[]> {
+  const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), keys, { signal: context.signal });
+  return readOrFallback(read, () => [undefined]);
 }
 
 function errorRowOf(name: string, problem: string): QueueRow {
@@ -66,25 +81,25 @@ export function listQueues(request: NamesRequest, context: PageCallContext): Pro
     nameIn: queueIn,
     dataPrefixOf: (name) => new QueueKeys(name).prefix,
     batchSize: 5,
-    rowOf: (name) => rowOf(name, store, context.signal),
+    rowOf: (name) => rowOf(name, COUNTED_MAX.row, store, context),
     errorRowOf,
   });
 }
 
 export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallContext): Promise<ResponseOf<'queue'>> {
-  const { signal } = context;
   const { revision } = context.door.header;
-  const queue = await rowOf(name, boundedStore(context, READ_BYTES_MAX), signal);
+  const queue = await rowOf(name, COUNTED_MAX.queue, boundedStore(context, READ_BYTES_MAX), context);
+  const isListed = context.door.store().get(keyOf(`${QUEUES_PREFIX}${name}/`)) !== undefined;
+  const { running, waiting, delayed, failed, done, paused } = queue;
 
-  const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
-  const records = await readOrFallback(read, () => [undefined]);
+  const records = await workersOf(new QueueKeys(name), context);
   const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
   const problem = `a value under ${name}/.queue/workers/ is too large or is not a valid worker record`;
 
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
-    usedUp: await exhaustedRateLimitOf(name, workers, context),
+    isUnknown: ![isListed, running, waiting, delayed, failed, done, paused, records.length].some(Boolean),
     workers: workers.map(({ process, startedAt, parallel, attempts, rateLimit, keepDoneMs }) => ({
       process,
       startedAt,
@@ -98,14 +113,16 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
 
 /** Returns the first worker's rate limit if that of every worker is used up. */
 async function exhaustedRateLimitOf(
-  name: string,
-  workers: readonly Pick<Worker, 'rateLimit'>[],
+  keys: QueueKeys,
+  workers: readonly (Worker | undefined)[],
   { store, signal }: PageCallContext,
 ): Promise<Worker['rateLimit']> {
-  const limits = new Map(workers.map(({ rateLimit }) => [JSON.stringify(rateLimit), rateLimit]));
+  const limits = new Map(
+    workers.slice(0, WORKERS_MAX).map((worker) => [JSON.stringify(worker?.rateLimit), worker?.rateLimit]),
+  );
   for (const limit of limits.values()) {
     if (limit === undefined) return undefined;
-    const prefix = `${new QueueKeys(name).permits}${Math.ceil(limit.perMs)}/`;
+    const prefix = `${keys.permits}${Math.ceil(limit.perMs)}/`;
     if ((await store.kv.range({ prefix, countOnly: true, signal })).count < limit.count) return undefined;
   }
   return workers[0]?.rateLimit;
@@ -230,32 +247,28 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
   return { rows, order, next: after(read) };
 }
 
+/** Returns the id of the job for which a group's other jobs wait, if it is known. */
+export async function firstIdOfGroup(
+  store: Store,
+  groupPrefix: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { keyValues, count } = await store.kv.range({ prefix: groupPrefix, limit: 1, signal });
+  if (keyValues[0]?.key.toString() === groupPrefix) return keyValues[0].value.toString();
+  // The key that names the group's current job does not exist until a worker runs.
+  return count <= SORTED_MAX ? (await queuedIdsOfGroup(store, groupPrefix, { signal }))[0] : undefined;
+}
+
 export async function showJob({ queue, id }: RequestOf<'job'>, context: PageCallContext): Promise<ResponseOf<'job'>> {
   const { store, signal } = context;
-  const job = await jobOf(store, new QueueKeys(queue), id, signal);
-  if (job?.state !== 'running') return { job };
-  const claim = await store.kv.get(new QueueKeys(queue).of('claims', id), { signal });
-  return { job, lease: claim && leaseTimesOf(claim.lease, context) };
-}
+  const [keys, { revision }] = [new QueueKeys(queue), context.door.header];
+  const job = await jobOf(store, keys, id, signal);
+  if (job?.state === 'running') {
+    const claim = await store.kv.get(keys.of('claims', id), { signal });
+    return { job, revision, lease: claim && leaseTimesOf(claim.lease, context) };
+  }
 
-/** `json` is the parsed value. */
-type NewJob = Omit<RequestOf<'job/add'>, 'json'> & { readonly json: unknown };
-
-export async function addJob(request: NewJob, { store, signal }: PageCallContext): Promise<ResponseOf<'job/add'>> {
-  const { queue, json, id, group, delayMs = 0, priority = 0 } = request;
-  const names = { ...(id !== undefined && { id }), ...(group !== undefined && { group }) };
-  const job = await store.queue(queue).add(json, { ...names, delayMs, priority, signal });
-  if (!job.added) throw conflict('a job with this id already exists or was recently completed');
-  return { id: job.id };
-}
-
-const STATE_FOR = { retry: 'failed ', promote: 'delayed ', remove: '' } as const;
-
-export async function changeJob(
-  { queue, id, change }: RequestOf<'job/change'>,
-  context: PageCallContext,
-): Promise<void> {
-  const { store, signal } = context;
-  const isChanged = await store.queue(queue)[change](id, { signal });
-  if (!isChanged) throw notFound(`the queue no longer has a ${STATE_FOR[change]}job with this id`);
+  const group = job?.state === 'waiting' || job?.state === 'delayed' ? job.group : undefined;
+  const first = group && (await firstIdOfGroup(store, keys.groupPrefix(group), signal));
+  return { job, revision, ahead: first === id ? undefined : first };
 }

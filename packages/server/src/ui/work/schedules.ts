@@ -1,6 +1,7 @@
 /** Reads and changes schedules. */
+import { op, StoreError, when } from '@quorate/api';
 import { keysOf, SCHEDULES_PREFIX, scheduleNameOf } from '@quorate/api/internal';
-import type { NamesRequest, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
+import type { NamesRequest, OnceResponse, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';
 import { boundedStore, readOrFallback } from './bounded-store.js';
@@ -10,6 +11,10 @@ import { keyOf, listRows, mayRead } from './pages.js';
 const SCHEDULE_BYTES_MAX = 512 * 1024;
 /** Number of processes in a row of the list, which only shows whether there are any. */
 const LISTED_PROCESSES_MAX = 20;
+
+/** Milliseconds for which a request for a run is remembered. */
+const REQUEST_TTL_MS = 600_000;
+const NOT_FOUND = notFound('schedule not found: no process has registered this schedule');
 
 function errorRowOf(name: string, problem: string): Schedule {
   return { name, paused: false, runs: [], processes: [], problem };
@@ -48,7 +53,27 @@ export async function changeSchedule(
   { name, change }: WorkCalls['schedule/change']['request'],
   { store, signal }: PageCallContext,
 ): Promise<void> {
-  if ((await store.scheduled(name)[change]({ signal })) === false) {
-    throw notFound('schedule not found: no process has registered this schedule');
+  if ((await store.scheduled(name)[change]({ signal })) === false) throw NOT_FOUND;
+}
+
+/** Like trigger(), but a repeated request starts no second run. */
+export async function triggerSchedule(
+  { name, once }: WorkCalls['schedule/trigger']['request'],
+  { store, signal }: PageCallContext,
+): Promise<OnceResponse> {
+  const keys = keysOf(name);
+  // The option `once` would not do: a user's permission on `NAME/` does not cover its marker for a schedule's keys.
+  const marker = `${keys.own}requests/${once}`;
+  const writes = [op.put(keys.trigger, String(store.clock.dateMs())), op.put(marker, '', { ttlMs: REQUEST_TTL_MS })];
+  try {
+    const txn = store.txn().when(when.exists(keys.settings), when.absent(marker));
+    if ((await txn.do(...writes).commit({ signal })).succeeded) return { isRepeat: false };
+  } catch (error) {
+    // A full store has no room for the marker, and the run may be the one that frees space.
+    if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
+    if (await store.scheduled(name).trigger({ signal })) return { isRepeat: false };
   }
+
+  if ((await store.kv.get(marker, { signal })) === undefined) throw NOT_FOUND;
+  return { isRepeat: true };
 }

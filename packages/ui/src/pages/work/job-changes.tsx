@@ -7,6 +7,7 @@ import { setParams } from '../../common/route.js';
 import { Button, confirm, Dialog, Field, KeyText, toast } from '../../kit/index.js';
 import type { JobState } from '../../protocol/work.js';
 import { problemOf } from './job-value.js';
+import { randomId } from './repeats.js';
 
 const CHANGES = {
   retry: {
@@ -17,18 +18,59 @@ const CHANGES = {
   remove: { verb: 'Remove', done: 'Removed', effect: 'The jobs are deleted with their values and errors.' },
 } as const;
 
-export function ListActions(props: {
+type Change = keyof typeof CHANGES;
+
+interface Scope {
   readonly queue: string;
   /** Without a group, the state must be `failed`. */
   readonly state: JobState;
   readonly group: string | undefined;
-  /** Number of jobs in the list, if known. */
-  readonly count: number | undefined;
-  /** The revision of the count. Later jobs are left alone, because the user has not agreed to them. */
+  /** The revision of the list. Later jobs are left alone, because the user has not agreed to them. */
   readonly seenRevision: number;
-  readonly onChange: () => Promise<unknown>;
-}): VNode | null {
-  const { queue, state, group, count, seenRevision, onChange } = props;
+}
+
+/** Changes or counts jobs in steps, for as long as `goesOn` agrees. Returns false if it has stopped early. */
+async function inSteps(
+  change: Change | 'count',
+  { state, group, ...scope }: Scope,
+  goesOn: (changed: number) => boolean,
+): Promise<boolean> {
+  for (let after: string | undefined; ; ) {
+    const step = await (change !== 'retry' && group !== undefined
+      ? call('jobs/remove-group', { ...scope, state, group, countOnly: change === 'count', after })
+      : call('jobs/change-failed', { ...scope, change: change as Change, group, after }));
+    after = step.next;
+    if (!goesOn(step.changed) || after === undefined) return after === undefined;
+  }
+}
+
+function confirmChange(
+  change: Change,
+  counts: ReadonlyMap<JobState, number>,
+  group: string | undefined,
+): Promise<boolean> {
+  const { verb, effect } = CHANGES[change];
+  const action = `${verb} ${[...counts].map(([state, count]) => formatCount(count, `${state} job`)).join(' and ')}`;
+  const body = (
+    <>
+      {group !== undefined && (
+        <p>
+          This applies only to the group <KeyText value={group} wrap />. Its jobs in other states stay.
+        </p>
+      )}
+      <p>{effect} Stay on this queue's page until the end, because leaving it stops the work.</p>
+    </>
+  );
+  return confirm({ title: `${action}?`, body, action, danger: change === 'remove' });
+}
+
+/** `count` is the number of jobs in the list. For a group, it only says whether there are any. */
+export function ListActions({
+  count,
+  onChange,
+  ...scope
+}: Scope & { readonly count: number; readonly onChange: () => Promise<unknown> }): VNode | null {
+  const { state, group } = scope;
   const [progress, setProgress] = useState<string | undefined>(undefined);
   const isStopped = useRef(false);
   const stop = (): void => {
@@ -37,50 +79,55 @@ export function ListActions(props: {
   // The work ends when the user leaves, because its Stop button goes away.
   useEffect(() => stop, []);
 
-  const changeAll = async (change: keyof typeof CHANGES): Promise<void> => {
-    const { verb, done, effect } = CHANGES[change];
-    const action = `${verb} ${count === undefined ? `the group's ${state} jobs` : formatCount(count, `${state} job`)}`;
-    const body = (
-      <>
-        {group !== undefined && (
-          <p>
-            This applies only to the group <KeyText value={group} wrap />.
-          </p>
-        )}
-        <p>{effect}</p>
-      </>
-    );
-    if (!(await confirm({ title: `${action}?`, body, action, danger: change === 'remove' }))) return;
+  const countJobs = async (): Promise<ReadonlyMap<JobState, number>> => {
+    if (group === undefined) return new Map([[state, count]]);
+    const counts = new Map<JobState, number>();
+    setProgress('Counting');
+    // Waiting jobs go first, because removing a delayed first job would let the next one start.
+    for (const one of state === 'waiting' || state === 'delayed' ? (['waiting', 'delayed'] as const) : [state]) {
+      await inSteps('count', { ...scope, state: one }, (found) => {
+        if (found > 0) counts.set(one, (counts.get(one) ?? 0) + found);
+        return !isStopped.current;
+      });
+    }
+    return counts;
+  };
 
+  const changeAll = async (change: Change): Promise<void> => {
     isStopped.current = false;
-    let changed = 0;
-    let after: string | undefined;
+    const counts = await countJobs().finally(() => setProgress(undefined));
+    if (counts.size === 0 || isStopped.current || !(await confirmChange(change, counts, group))) return;
+
+    const [{ done }, total] = [CHANGES[change], [...counts.values()].reduce((sum, one) => sum + one)];
+    let [changed, isWhole] = [0, true];
+    const goesOn = (more: number): boolean => {
+      changed += more;
+      setProgress(`${done} ${formatNumber(changed)} of ${formatNumber(total)}`);
+      return !isStopped.current;
+    };
+
     try {
-      do {
-        setProgress(`${done} ${formatNumber(changed)}${count === undefined ? '' : ` of ${formatNumber(count)}`}`);
-        const step = await (change === 'remove' && group !== undefined
-          ? call('jobs/remove-group', { queue, state, group, seenRevision, after })
-          : call('jobs/change-failed', { queue, change, group, seenRevision, after }));
-        changed += step.changed;
-        after = step.next;
-      } while (after !== undefined && !isStopped.current);
-      toast(`${done} ${formatCount(changed, 'job')}${after === undefined ? '' : ', and then stopped'}.`);
+      for (const one of counts.keys()) {
+        isWhole &&= goesOn(0) && (await inSteps(change, { ...scope, state: one }, goesOn));
+      }
+      toast(`${done} ${formatCount(changed, 'job')}${isWhole ? '' : ', and then stopped'}.`);
     } finally {
       await onChange();
       setProgress(undefined);
     }
   };
 
+  // The key keeps Stop from taking over the busy state of the button that has started the work.
   if (progress !== undefined) {
     return (
-      <div class="row">
+      <div key="progress" class="row">
         <span role="status">{progress}</span>
         <Button onClick={stop}>Stop</Button>
       </div>
     );
   }
 
-  if (count === 0) return null;
+  if (count === 0 || (state !== 'failed' && group === undefined)) return null;
   return (
     <div class="row">
       <Button writes icon="trash" onClick={() => changeAll('remove')}>
@@ -105,20 +152,22 @@ export function AddJob(props: {
     value: fields[name],
     onInput: (event) => setFields({ ...fields, [name]: (event.currentTarget as HTMLInputElement).value }),
   });
+  const [once] = useState(randomId);
   const problem = problemOf(fields.json);
 
   const add = async (): Promise<void> => {
     const [delayMs, priority] = [1000 * Number(fields.delay), Number(fields.priority)];
-    const { id } = await call('job/add', {
+    const { id, isRepeat } = await call('job/add', {
       queue: props.queue,
       json: fields.json,
+      once,
       id: fields.id || undefined,
       group: fields.group || undefined,
       delayMs,
       priority,
     });
 
-    toast('Job added.');
+    toast(isRepeat ? 'The earlier request had added the job, so this one has changed nothing.' : 'Job added.');
     setParams({ job: id, state: delayMs > 0 ? 'delayed' : 'waiting', after: undefined });
     await props.onAdded();
   };
@@ -128,6 +177,7 @@ export function AddJob(props: {
       title="Add a job"
       action="Add the job"
       onAction={add}
+      isDirty={Object.values(fields).join('') !== '{}'}
       disabled={problem !== undefined}
       onClose={props.onClose}
     >

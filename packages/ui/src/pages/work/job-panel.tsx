@@ -3,6 +3,7 @@ import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { formatNumber, formatSize } from '../../common/format.js';
+import { isLive } from '../../common/overview.js';
 import { useCall } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
 import {
@@ -20,15 +21,17 @@ import {
   Time,
   toast,
 } from '../../kit/index.js';
-import type { Job, JobChange, JobText, Worker } from '../../protocol/work.js';
+import type { Job, JobChange, JobText, QueueRow, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, POLLING } from './parts.js';
 import { STATE_LABELS, TONES } from './queue-state.js';
+import { withSameGuard } from './repeats.js';
+import { obstacleOf } from './why-jobs-wait.js';
 
 /** Maximum number of a value's characters that are rendered. More would make the panel slow. */
 const RENDERED_CHARS_MAX = 20_000;
 const SUCCESS_MESSAGES: Readonly<Record<JobChange, string>> = {
   retry: 'The job is back in the queue.',
-  promote: 'The job can start now.',
+  promote: 'The delay has ended.',
   remove: 'Job removed.',
 };
 
@@ -68,14 +71,20 @@ function Details(props: {
   readonly job: Job;
   readonly workers: readonly Worker[];
   readonly countdown: VNode | undefined;
+  readonly obstacle: string | undefined;
 }): VNode {
-  const { job, workers, countdown } = props;
+  const { job, workers, countdown, obstacle } = props;
 
   return (
     <>
       <PropertyList
         facts={{
-          State: <Status tone={TONES[job.state]}>{STATE_LABELS[job.state]}</Status>,
+          State: isLive.value ? (
+            <Status tone={TONES[job.state]}>{STATE_LABELS[job.state]}</Status>
+          ) : (
+            <Status>Unknown</Status>
+          ),
+          'Waits for': job.state === 'waiting' && obstacle,
           ...attemptsOf(job, workers),
           Group: job.group !== undefined && <KeyText value={job.group} wrap />,
           Priority: job.priority !== 0 && formatNumber(job.priority),
@@ -107,31 +116,40 @@ function close(): void {
   setParams({ job: undefined });
 }
 
+function confirmRemoval(id: string, state: Job['state'] | undefined): Promise<boolean> {
+  const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
+  const body = (
+    <p>
+      The job <KeyText value={id} wrap /> is deleted with its value
+      {state === 'done' ? ' and its result.' : `. ${effect}`}
+    </p>
+  );
+  return confirm({ title: 'Remove this job?', body, action: 'Remove the job', danger: true });
+}
+
 export function JobPanel(props: {
   readonly queue: string;
   readonly id: string;
+  readonly counts: QueueRow | undefined;
   readonly workers: readonly Worker[];
   readonly onChange: () => Promise<unknown>;
 }): VNode {
-  const { queue, id, workers, onChange } = props;
+  const { queue, id, counts, workers, onChange } = props;
   const found = useCall('job', { queue, id }, POLLING);
   const state = found.data?.job?.state;
+  const obstacle = counts && obstacleOf(counts, workers, found.data?.ahead);
 
   const apply = async (change: JobChange): Promise<void> => {
-    await call('job/change', { queue, id, change });
-    toast(SUCCESS_MESSAGES[change]);
+    await withSameGuard([change, queue, id], found.data?.revision ?? 0, (seenRevision) =>
+      call('job/change', { queue, id, change, seenRevision }),
+    );
+    const rest = change !== 'remove' && obstacle ? ` The job still waits for ${obstacle}.` : '';
+    toast(SUCCESS_MESSAGES[change] + rest);
     await Promise.all([found.reload(), onChange()]);
   };
 
   const remove = async (): Promise<void> => {
-    const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
-    const body = (
-      <p>
-        The job <KeyText value={id} wrap /> is deleted with its value
-        {state === 'done' ? ' and its result.' : `. ${effect}`}
-      </p>
-    );
-    if (!(await confirm({ title: 'Remove this job?', body, action: 'Remove the job', danger: true }))) return;
+    if (!(await confirmRemoval(id, state))) return;
     await apply('remove');
     close();
   };
@@ -169,6 +187,7 @@ export function JobPanel(props: {
             <Details
               job={job}
               workers={workers}
+              obstacle={obstacle}
               countdown={lease && <Countdown lease={lease} loadedAt={found.loadedAt} />}
             />
           )

@@ -1,7 +1,7 @@
 /** The list of leases, and a panel with the keys of one. */
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
-import { formatAge, formatCount, formatNumber } from '../../common/format.js';
+import { formatCount, formatLeft, formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { href, route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -14,6 +14,7 @@ import {
   Loaded,
   NothingFound,
   NothingYet,
+  Notice,
   Page,
   Panel,
   PropertyList,
@@ -34,9 +35,12 @@ import {
   sampleProgram,
 } from './parts.js';
 
+const DELAY_KEY = /.\/delays\/./s;
+
 const PURPOSES: readonly (readonly [RegExp, string])[] = [
   [/\/\.queue\/workers\/[0-9a-f]+$/, 'Worker of a queue'],
   [/^quorate\/schedules\/.*\/processes\/[0-9a-f]+$/s, 'Process of a schedule'],
+  [/^quorate\/schedules\/.*\/requests\/[0-9a-f]+$/s, 'Request for a run'],
   [/^quorate\/schedules\//, 'Run of a schedule'],
   [/^quorate\/once\//, 'Ids of writes'],
   [/^quorate\/limits\//, 'Rate limit'],
@@ -46,6 +50,7 @@ const PURPOSES: readonly (readonly [RegExp, string])[] = [
 function purposeOf({ id, keys, isOfKey }: Lease): string | undefined {
   const key = keys[0]?.text ?? '';
   const known = PURPOSES.find(([pattern]) => pattern.test(key))?.[1];
+  if (isOfKey && DELAY_KEY.test(key)) return 'Delay of a job';
   return known ?? (isOfKey ? 'Key that expires' : key.endsWith(`/${id}`) ? 'Lock or election' : undefined);
 }
 
@@ -71,8 +76,8 @@ function columnsOf(leases: readonly Lease[], loadedAt: number): readonly Column<
     { title: 'Purpose', width: 164, needs: 'medium', cell: purposeOf },
     { title: 'Lease', width: 160, needs: 'wide', cell: ({ id }) => <span class="mono muted">{id}</span> },
     ...(leases.some((lease) => lease.user !== undefined) ? [user] : []),
-    { title: 'Time to live', kind: 'number', width: 108, needs: 'wide', cell: ({ ttlMs }) => formatAge(ttlMs) },
-    { title: 'Ends in', width: 140, cell: (lease) => <Countdown lease={lease} loadedAt={loadedAt} /> },
+    { title: 'Time to live', kind: 'number', width: 116, needs: 'wide', cell: ({ ttlMs }) => formatLeft(ttlMs) },
+    { title: 'Ends in', width: 156, cell: (lease) => <Countdown lease={lease} loadedAt={loadedAt} /> },
   ];
 }
 
@@ -101,26 +106,37 @@ function close(): void {
   setParams({ id: undefined });
 }
 
+function confirmRevocation(lease: Lease): Promise<boolean> {
+  const { keyCount } = lease;
+  const hasDelays = lease.keys.some(({ text = '' }) => DELAY_KEY.test(text));
+  const keys = formatCount(keyCount, 'key');
+  const body =
+    keyCount === 0 ? (
+      <p>The lease has no keys. Its process cannot use it any more.</p>
+    ) : (
+      <>
+        <p>
+          Revoking deletes {keys}. {!lease.isOfKey && 'A process that holds a lock or a job with this lease loses it.'}
+        </p>
+        {(hasDelays || (lease.isOfKey && keyCount > lease.keys.length)) && (
+          <Notice tone="warn" title={`Delayed jobs ${hasDelays ? 'will' : 'may'} start now.`}>
+            Each key below a queue's <code>delays/</code> holds one job back. To cancel a job, remove it from its queue.
+          </Notice>
+        )}
+        <Keys lease={lease} />
+      </>
+    );
+  const action = keyCount === 0 ? 'Revoke the lease' : `Revoke and delete ${keys}`;
+  return confirm({ title: 'Revoke this lease?', body, action, danger: true });
+}
+
 function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: () => Promise<void> }): VNode {
   const found = useCall('lease', { id }, POLLING);
   const shown = found.data?.lease;
 
   const revoke = async (lease: Lease): Promise<void> => {
-    const { keyCount } = lease;
-    const keys = formatCount(keyCount, 'key');
-    const body =
-      keyCount === 0 ? (
-        <p>The lease has no keys. Its process cannot use it any more.</p>
-      ) : (
-        <>
-          <p>Revoking deletes {keys}. A process that holds a lock or a job with this lease loses it.</p>
-          <Keys lease={lease} />
-        </>
-      );
-    const action = keyCount === 0 ? 'Revoke the lease' : `Revoke and delete ${keys}`;
-    if (!(await confirm({ title: 'Revoke this lease?', body, action, danger: true }))) return;
-
-    await call('lease/revoke', { id, keyCount });
+    if (!(await confirmRevocation(lease))) return;
+    await call('lease/revoke', { id, digest: lease.digest });
     toast('Lease revoked.');
     close();
     await onChange();
@@ -148,13 +164,15 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
       <Loaded resource={found}>
         {({ lease }) =>
           lease === undefined ? (
-            <NothingFound title="There is no such lease">It may have ended, together with its keys.</NothingFound>
+            <NothingFound title="There is no such lease">
+              It may have ended, or it has keys that you may not read.
+            </NothingFound>
           ) : (
             <>
               <PropertyList
                 facts={{
                   'Ends in': <Countdown lease={lease} loadedAt={found.loadedAt} />,
-                  'Time to live': formatAge(lease.ttlMs),
+                  'Time to live': formatLeft(lease.ttlMs),
                   Purpose: purposeOf(lease),
                   User: lease.user !== undefined && <KeyText value={lease.user} />,
                 }}

@@ -1,12 +1,15 @@
 /** The locks, semaphores, barriers and elections that somebody holds, and a panel with the wait queue of one. */
 import type { VNode } from 'preact';
+import { call } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { href, route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
 import {
   AllDone,
+  Button,
   type Column,
+  confirm,
   Flash,
   KeyText,
   Loaded,
@@ -16,6 +19,7 @@ import {
   Section,
   Table,
   Time,
+  toast,
 } from '../../kit/index.js';
 import type { Lock, LockWaiter } from '../../protocol/work.js';
 import {
@@ -95,8 +99,9 @@ function WaiterList(props: {
   readonly places: readonly LockWaiter[];
   readonly count: number;
   readonly loadedAt: number;
+  readonly onBreak?: ((holder: LockWaiter) => Promise<void>) | undefined;
 }): VNode {
-  const { title, places, count, loadedAt } = props;
+  const { title, places, count, loadedAt, onBreak } = props;
   const summary =
     count === 0 ? 'nobody' : count > places.length && `the first ${places.length} of ${formatNumber(count)}`;
 
@@ -112,6 +117,11 @@ function WaiterList(props: {
               </span>
               <a href={href('leases', { id: place.lease.id })}>Lease</a>
               <Countdown lease={place.lease} loadedAt={loadedAt} />
+              {onBreak && (
+                <Button small writes kind="danger" onClick={() => onBreak(place)}>
+                  Break
+                </Button>
+              )}
             </div>
             <p class="label">
               {place.askedAt !== undefined && (
@@ -133,9 +143,33 @@ function WaiterList(props: {
   );
 }
 
-function LockPanel({ name }: { readonly name: string }): VNode {
+function confirmBreak({ name }: Lock, holder: LockWaiter): Promise<boolean> {
+  const body = (
+    <>
+      <p>
+        <ProcessName place={holder} /> loses <KeyText value={name} wrap />, and the next waiter takes over at once. The
+        holder keeps its other locks.
+      </p>
+      <p>
+        Both may work at the same time until the old holder stops. Quorate's client aborts the holder's signal, but
+        etcd's clients do not notice the loss, so stop such a process too.
+      </p>
+    </>
+  );
+  return confirm({ title: 'Break this lock?', body, action: 'Break the lock', danger: true });
+}
+
+function LockPanel({ name, onChange }: { readonly name: string; readonly onChange: () => Promise<void> }): VNode {
   const found = useCall('lock', { name: { base64: name } }, POLLING);
   const shown = found.data?.lock;
+
+  const breakLock = async (holder: LockWaiter): Promise<void> => {
+    if (shown === undefined || !(await confirmBreak(shown, holder))) return;
+    const request = { name: { base64: name }, lease: holder.lease.id, revision: holder.revision };
+    await call('lock/break', request);
+    toast('Lock broken.');
+    await Promise.all([found.reload(), onChange()]);
+  };
 
   return (
     <Panel title={shown ? <KeyText value={shown.name} /> : 'Lock'} onClose={() => setParams({ lock: undefined })}>
@@ -150,6 +184,7 @@ function LockPanel({ name }: { readonly name: string }): VNode {
                 title={KINDS[lock.kind].holders}
                 places={lock.places.slice(0, holderCountOf(lock))}
                 count={holderCountOf(lock)}
+                onBreak={lock.kind === 'barrier' ? undefined : breakLock}
                 loadedAt={found.loadedAt}
               />
               {lock.kind !== 'barrier' && (
@@ -188,7 +223,7 @@ export function LocksPage(): VNode {
       title="Locks and elections"
       summary={summary}
       actions={<Filter label="Filter locks" />}
-      panel={lock && <LockPanel key={lock} name={lock} />}
+      panel={lock && <LockPanel key={lock} name={lock} onChange={locks.reload} />}
     >
       <Loaded resource={locks}>
         {(page) => (

@@ -1,7 +1,7 @@
 /** The parts that the lists of queues, schedules, locks, leases and users share. */
 import type { ComponentChildren, VNode } from 'preact';
 import { countedDownSince } from '../../common/clock.js';
-import { formatAge, formatNumber } from '../../common/format.js';
+import { formatLeft, formatNumber } from '../../common/format.js';
 import { timeStyle } from '../../common/preferences.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -28,20 +28,36 @@ export function Filter({ label }: { readonly label: string }): VNode {
   return <SearchInput label={label} value={route.value.params.filter ?? ''} onInput={setFilter} />;
 }
 
+/** The way back from each page that Next has opened. A cursor leads only forwards. */
+const earlierPages = new Map<string, { readonly after: string | undefined; readonly rowsBefore: number }>();
+
 /** Returns the footer of a table that has several pages. */
 export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): VNode | undefined {
-  const { after } = route.value.params;
+  const { page, params } = route.value;
+  const { after } = params;
   if (after === undefined && next === undefined) return undefined;
+
+  const earlier = after === undefined ? { after, rowsBefore: 0 } : earlierPages.get(`${page} ${after}`);
+  const last = (earlier?.rowsBefore ?? 0) + rows.length;
+  const forward = (): void => {
+    if (earlier) earlierPages.set(`${page} ${next}`, { after, rowsBefore: last });
+    setParams({ after: next });
+  };
+
   return (
     <>
       <span class="grow muted">
-        {formatNumber(rows.length)} {total === undefined ? 'shown' : `of ${formatNumber(total)}`}
+        {earlier && `${formatNumber(earlier.rowsBefore + 1)}–`}
+        {formatNumber(last)} {total === undefined ? 'shown' : `of ${formatNumber(total)}`}
         {note && `, ${note}`}
       </span>
       <Button small disabled={after === undefined} onClick={() => setParams({ after: undefined })}>
         First page
       </Button>
-      <Button small disabled={next === undefined} onClick={() => setParams({ after: next })}>
+      <Button small disabled={after === undefined || !earlier} onClick={() => setParams({ after: earlier?.after })}>
+        Previous page
+      </Button>
+      <Button small disabled={next === undefined || next === after} onClick={forward}>
         Next page
       </Button>
     </>
@@ -80,17 +96,17 @@ export function sampleProgram(...lines: readonly string[]): string {
 
 /** Width in pixels of a column of times, in the style that the user has chosen. */
 export function timeWidth(): number {
-  return timeStyle.value === 'relative' ? 112 : 188;
+  return timeStyle.value === 'relative' ? 132 : 200;
 }
 
 /** Counts down from the moment at which the lease was loaded. A renewal fills the bar again. */
 export function Countdown({ lease, loadedAt }: { readonly lease: LeaseTimes; readonly loadedAt: number }): VNode {
   const leftMs = Math.max(0, lease.leftMs - countedDownSince(loadedAt));
-  const label = `${formatAge(leftMs)} of ${formatAge(lease.ttlMs)} left`;
+  const label = `${formatLeft(leftMs)} of ${formatLeft(lease.ttlMs)} left`;
   return (
     <span class="work-countdown">
       <Meter label={label} parts={[{ value: leftMs, tone: 'neutral' }]} max={lease.ttlMs} />
-      <span>{formatAge(leftMs)}</span>
+      <span>{formatLeft(leftMs)}</span>
     </span>
   );
 }

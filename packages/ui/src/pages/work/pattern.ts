@@ -11,7 +11,8 @@ const UNSUPPORTED_BY_CRONSTRUE = /[:+]/;
 export function describeCron(pattern: string): string {
   if (UNSUPPORTED_BY_CRONSTRUE.test(pattern)) return pattern;
   try {
-    return cronstrue.toString(pattern, { use24HourTimeFormat: true });
+    // croner reads `?` as `*`. cronstrue would take it for a sign that the sixth field is the year.
+    return cronstrue.toString(pattern.replaceAll('?', '*'), { use24HourTimeFormat: true });
   } catch {
     return pattern;
   }

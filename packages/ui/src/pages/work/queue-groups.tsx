@@ -24,7 +24,9 @@ export function Groups({ groups: { rows, total, isMore } }: { readonly groups: L
         columns={COLUMNS}
         rows={rows}
         rowKey={({ name }) => name}
-        onOpen={({ name, first }) => setParams({ group: name, job: first?.id, state: 'waiting', after: undefined })}
+        onOpen={({ name, first }) =>
+          setParams({ group: name, job: first?.id, state: first?.state ?? 'waiting', after: undefined })
+        }
       />
     </Section>
   );

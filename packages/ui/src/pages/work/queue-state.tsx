@@ -1,6 +1,7 @@
 /** Shows the state of a queue, in the list of queues and on the queue's own page. */
 import type { VNode } from 'preact';
 import { formatAge } from '../../common/format.js';
+import { isLive } from '../../common/overview.js';
 import { Pill, Status, type Tone } from '../../kit/index.js';
 import type { JobState, QueueRow, UnfinishedJobState } from '../../protocol/work.js';
 
@@ -26,15 +27,19 @@ export function hasNoWorkers({ workers, running }: QueueRow): boolean {
 }
 
 export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
+  if (!isLive.value) return <Status>Unknown</Status>;
   if (queue.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (queue.paused) return <Pill>Paused</Pill>;
   if (hasNoWorkers(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
-  if (queue.running === 0 && queue.waiting > 0 && queue.ready === 0) return <Pill>Blocked</Pill>;
-  return <Status tone={queue.running > 0 ? 'accent' : 'ok'}>{queue.running > 0 ? 'Working' : 'Ready'}</Status>;
+  if (queue.running > 0) return <Status tone="accent">Working</Status>;
+  if (queue.waiting === 0) return queue.delayed > 0 ? <Pill>Delayed</Pill> : <Status tone="ok">Ready</Status>;
+  if (queue.ready === 0) return <Pill>Blocked</Pill>;
+  if (queue.usedUp) return <Pill>Rate limit</Pill>;
+  return queue.ready === undefined ? <Status>Waiting</Status> : <Status tone="ok">Ready</Status>;
 }
 
-export function OldestAge({ queue: { oldest } }: { readonly queue: QueueRow }): VNode {
-  if (oldest === undefined) return <span class="muted">–</span>;
+export function OldestAge({ queue: { oldest, ready } }: { readonly queue: QueueRow }): VNode {
+  if (oldest === undefined) return <span class="muted">{ready === 0 ? '–' : 'unknown'}</span>;
   const age = formatAge(oldest.waitedMs);
   return oldest.isExact ? <span>{age}</span> : <span title="The queue is too large to scan every job.">≥ {age}</span>;
 }

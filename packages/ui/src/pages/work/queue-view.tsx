@@ -21,6 +21,7 @@ import {
   Table,
   Tabs,
   Time,
+  toast,
 } from '../../kit/index.js';
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, ListActions } from './job-changes.js';
@@ -113,14 +114,16 @@ function workerColumns(workers: readonly Worker[]): readonly Column<Worker>[] {
   ];
 }
 
-function FindJob(): VNode {
+function FindJob({ queue }: { readonly queue: string }): VNode {
   const [id, setId] = useState('');
-  const open = (event: Event): void => {
+  const open = async (event: Event): Promise<void> => {
     event.preventDefault();
-    if (id !== '') setParams({ job: id });
+    // A pasted id often brings a space with it, but an id may also have one.
+    const isAsTyped = id === id.trim() || (await call('job', { queue, id }).catch(() => undefined))?.job !== undefined;
+    if (id !== '') setParams({ job: isAsTyped ? id : id.trim() });
   };
   return (
-    <form onSubmit={open}>
+    <form onSubmit={(event) => void open(event)}>
       <SearchInput label="Open a job by its id" value={id} onInput={setId} />
     </form>
   );
@@ -130,20 +133,15 @@ function setGroup(group: string): void {
   setParams({ group: group || undefined, after: undefined }, { replace: true });
 }
 
-function Filters(): VNode {
+function Filters({ queue }: { readonly queue: string }): VNode {
   return (
     <div class="row">
-      <FindJob />
+      <FindJob queue={queue} />
       <div>
         <SearchInput label="Show one group" value={route.value.params.group ?? ''} onInput={setGroup} isSecond />
       </div>
     </div>
   );
-}
-
-/** Returns the number of jobs in a list that has a single page. */
-function lengthOf(page: PageResponseOf<'jobs'>): number | undefined {
-  return route.value.params.after === undefined && page.next === undefined ? page.rows.length : undefined;
 }
 
 function samplesOf(name: string, state: JobState, group: string | undefined): Record<string, string> {
@@ -204,11 +202,16 @@ function Summary({ queue }: { readonly queue: QueueRow }): VNode {
   );
 }
 
+const UNKNOWN_QUEUE = (
+  <NothingFound title="There is no queue with this name">A queue appears with its first job or worker.</NothingFound>
+);
+
 export function QueueView({ name }: { readonly name: string }): VNode {
   const { params } = route.value;
   const [isAdding, setAdding] = useState(false);
   const details = useCall('queue', { name }, POLLING);
-  const queue = details.data?.queue;
+  const queue = details.data?.isUnknown ? undefined : details.data?.queue;
+  const workers = details.data?.workers ?? [];
 
   const state = TABS.find((one) => one === params.state) ?? (queue && (TABS.find((one) => queue[one]) ?? 'waiting'));
   // Store the initial tab in the URL. The selected tab would otherwise change with the job counts.
@@ -224,6 +227,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
   const toggle = async (): Promise<void> => {
     await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
+    toast(queue?.paused ? 'Queue resumed.' : 'Queue paused.');
     await details.reload();
   };
 
@@ -240,30 +244,29 @@ export function QueueView({ name }: { readonly name: string }): VNode {
     </>
   );
   const panel = params.job && (
-    <JobPanel key={params.job} queue={name} id={params.job} workers={details.data?.workers ?? []} onChange={reload} />
+    <JobPanel key={params.job} queue={name} id={params.job} counts={queue} workers={workers} onChange={reload} />
   );
 
   return (
     <Page title={<KeyText value={name} />} path={path} summary={summary} actions={actions} panel={panel}>
       <Loaded resource={details}>
-        {({ queue: counts, workers, usedUp, revision }) =>
-          state && (
+        {({ queue: counts, isUnknown, revision }) =>
+          isUnknown || !state ? (
+            UNKNOWN_QUEUE
+          ) : (
             <>
-              <WhyJobsWait queue={counts} workers={workers} usedUp={usedUp} groups={groups.data?.rows ?? []} />
+              <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
-                <Filters />
-                {(state === 'failed' || group !== undefined) && (
-                  <ListActions
-                    key={`${state} ${group}`}
-                    queue={name}
-                    state={state}
-                    group={group}
-                    count={group === undefined ? counts.failed : jobs.data ? lengthOf(jobs.data) : 0}
-                    seenRevision={revision}
-                    onChange={reload}
-                  />
-                )}
+                <Filters queue={name} />
+                <ListActions
+                  queue={name}
+                  state={state}
+                  group={group}
+                  count={group === undefined ? counts.failed : Number(Boolean(jobs.data?.rows[0] ?? jobs.data?.next))}
+                  seenRevision={revision}
+                  onChange={reload}
+                />
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
               {groups.data && <Groups groups={groups.data} />}
@@ -278,8 +281,8 @@ export function QueueView({ name }: { readonly name: string }): VNode {
 }
 
 function Jobs({ state, page }: { readonly state: JobState; readonly page: PageResponseOf<'jobs'> }): VNode {
-  const { job, group } = route.value.params;
-  const isWhole = lengthOf(page) !== undefined;
+  const { job, group, after } = route.value.params;
+  const isWhole = after === undefined && page.next === undefined;
   const further = (
     <Button onClick={() => setParams({ after: page.next })}>
       {page.next === undefined ? 'First page' : 'Look further'}

@@ -9,6 +9,9 @@ import { emptyStateOf, Filter, LIST_POLLING, namesRequest, pagerOf, sampleProgra
 import { hasNoWorkers, OldestAge, QueueState, STATE_LABELS, STATES, TONES } from './queue-state.js';
 import { QueueView } from './queue-view.js';
 
+/** Length up to which a name wraps in a narrow column. A longer one loses its middle. */
+const WRAPPED_CHARS_MAX = 60;
+
 function Count({ value, isBad }: { readonly value: number; readonly isBad?: boolean }): VNode {
   return (
     <Flash value={value}>
@@ -36,7 +39,7 @@ function countColumn(state: UnfinishedJobState): Column<QueueRow> {
   return {
     title: STATE_LABELS[state],
     kind: 'number',
-    width: 84,
+    width: 76,
     cell: (queue) => <Count value={queue[state]} isBad={state === 'failed'} />,
   };
 }
@@ -45,7 +48,7 @@ function countColumn(state: UnfinishedJobState): Column<QueueRow> {
 function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
   const max = Math.max(0, ...queues.map(lengthOf));
   return [
-    { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
+    { title: 'Queue', cell: ({ name }) => <KeyText value={name} wrap={name.length <= WRAPPED_CHARS_MAX} /> },
     { title: 'State', width: 104, cell: (queue) => <QueueState queue={queue} /> },
     { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} max={max} /> },
     countColumn('failed'),

@@ -2,6 +2,8 @@
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { formatCount, formatDuration, formatTime } from '../../common/format.js';
+import { isLive } from '../../common/overview.js';
+import { timeStyle } from '../../common/preferences.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -36,8 +38,10 @@ import {
   pagerOf,
   sampleProgram,
   summaryOf,
+  timeWidth,
 } from './parts.js';
 import { describeCron } from './pattern.js';
+import { randomId, withSameGuard } from './repeats.js';
 
 /** Number of runs that a schedule records. */
 const RUNS_SHOWN = 10;
@@ -56,14 +60,15 @@ function timeOf(run: Run): number | undefined {
 
 function State({ schedule }: { readonly schedule: Schedule }): VNode {
   const { running, interrupted, paused, missedAt, triggeredAt, pattern, processes, runs } = schedule;
+  if (!isLive.value) return <Status>Unknown</Status>;
   if (schedule.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (running) return <Status tone="accent">Running</Status>;
   if (interrupted) return <Pill tone="warn">Interrupted</Pill>;
   if (missedAt !== undefined) return <Pill tone="bad">Overdue</Pill>;
   if (pattern === undefined) return <Status>Unknown</Status>;
-  if (processes.length === 0) return <Pill tone="warn">No processes</Pill>;
-  if (triggeredAt !== undefined) return <Status tone="accent">Starting</Status>;
+  if (triggeredAt !== undefined && processes.length > 0) return <Status tone="accent">Starting</Status>;
   if (paused) return <Pill>Paused</Pill>;
+  if (processes.length === 0) return <Pill tone="warn">No processes</Pill>;
   return runs[0]?.error === undefined ? (
     <Status tone="ok">On time</Status>
   ) : (
@@ -105,23 +110,44 @@ function NextRun({ schedule: { nextAt, missedAt } }: { readonly schedule: Schedu
   return nextAt === undefined ? NONE : <Time at={nextAt} />;
 }
 
-const COLUMNS: readonly Column<Schedule>[] = [
-  { title: 'Schedule', cell: ({ name }) => <KeyText value={name} /> },
-  { title: 'State', width: 120, cell: (schedule) => <State schedule={schedule} /> },
-  {
-    title: 'When',
-    needs: 'medium',
-    cell: ({ pattern }) => (pattern === undefined ? NONE : <span title={pattern}>{describeCron(pattern)}</span>),
-  },
-  { title: 'Time zone', width: 150, needs: 'wide', cell: ({ timeZone }) => <span class="muted">{timeZone}</span> },
-  {
-    title: 'Next run',
-    width: 172,
-    needs: 'wide',
-    cell: (schedule) => <NextRun schedule={schedule} />,
-  },
-  { title: 'Last ten runs', width: 112, needs: 'medium', cell: ({ runs }) => <RunHistoryBars runs={runs} /> },
-];
+/** The pattern's times are in the schedule's zone, and Next run is not, so both say which zone they mean. */
+function nextRunTitle(): string {
+  return timeStyle.value === 'local' ? 'Next run, your time' : 'Next run';
+}
+
+function timeIn(timeZone: string | undefined, atMs: number): string | undefined {
+  try {
+    // Swedish dates have the form of formatTime().
+    return `${new Date(atMs).toLocaleString('sv', { timeZone })} in ${timeZone}`;
+  } catch {
+    // The browser may lack a zone that the member knows.
+    return undefined;
+  }
+}
+
+function When({ schedule: { pattern, timeZone } }: { readonly schedule: Schedule }): VNode {
+  if (pattern === undefined) return NONE;
+  return (
+    <span class="work-line schedule-when" title={pattern}>
+      <span>{describeCron(pattern)}</span> <span class="muted">{timeZone}</span>
+    </span>
+  );
+}
+
+function columnsOf(): readonly Column<Schedule>[] {
+  return [
+    { title: 'Schedule', cell: ({ name }) => <KeyText value={name} /> },
+    { title: 'State', width: 120, cell: (schedule) => <State schedule={schedule} /> },
+    { title: 'When', needs: 'medium', cell: (schedule) => <When schedule={schedule} /> },
+    {
+      title: nextRunTitle(),
+      width: timeWidth() + 28,
+      needs: 'medium',
+      cell: (schedule) => <NextRun schedule={schedule} />,
+    },
+    { title: 'Last ten runs', width: 112, needs: 'wide', cell: ({ runs }) => <RunHistoryBars runs={runs} /> },
+  ];
+}
 
 function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   const { missedAt, interrupted, processes, pattern, problem } = schedule;
@@ -195,7 +221,12 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
           When: pattern && describeCron(pattern),
           Pattern: pattern && <KeyText value={pattern} wrap />,
           'Time zone': timeZone,
-          'Next run': nextAt !== undefined && <NextRun schedule={schedule} />,
+          [nextRunTitle()]: nextAt !== undefined && (
+            <>
+              <NextRun schedule={schedule} />
+              <p class="muted">{timeIn(timeZone, schedule.missedAt ?? nextAt)}</p>
+            </>
+          ),
           'Run requested': triggeredAt !== undefined && <Time at={triggeredAt} />,
           Processes: processes.length > 0 && (
             <ul class="work-names">
@@ -235,12 +266,22 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
   const found = useCall('schedule', { name }, POLLING);
   const shown = found.data?.schedule;
 
-  const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
-    await call('schedule/change', { name, change });
-    if (change === 'trigger') {
-      toast(shown?.processes.length ? 'Run requested.' : 'Run requested. It will start when a process is available.');
-    }
-    await Promise.all([found.reload(), onChange()]);
+  const reload = (): Promise<unknown> => Promise.all([found.reload(), onChange()]);
+  const toggle = async (): Promise<void> => {
+    await call('schedule/change', { name, change: shown?.paused ? 'resume' : 'pause' });
+    toast(shown?.paused ? 'Schedule resumed.' : 'Schedule paused.');
+    await reload();
+  };
+
+  const trigger = async (): Promise<void> => {
+    const { isRepeat } = await withSameGuard(['trigger', name], randomId(), (once) =>
+      call('schedule/trigger', { name, once }),
+    );
+    const requested = shown?.processes.length
+      ? 'Run requested.'
+      : 'Run requested. It will start when a process is available.';
+    toast(isRepeat ? 'The earlier request had arrived, so this one has started no second run.' : requested);
+    await reload();
   };
 
   const samples = (): Record<string, string> => ({
@@ -249,10 +290,10 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
   });
   const footer = shown?.pattern !== undefined && (
     <>
-      <Button writes kind="primary" icon="bolt" onClick={() => apply('trigger')}>
+      <Button writes kind="primary" icon="bolt" onClick={trigger}>
         Run now
       </Button>
-      <Button writes icon={shown.paused ? 'play' : 'pause'} onClick={() => apply(shown.paused ? 'resume' : 'pause')}>
+      <Button writes icon={shown.paused ? 'play' : 'pause'} onClick={toggle}>
         {shown.paused ? 'Resume' : 'Pause'}
       </Button>
     </>
@@ -302,7 +343,7 @@ export function SchedulesPage(): VNode {
         {(page) => (
           <Table
             label="Schedules"
-            columns={COLUMNS}
+            columns={columnsOf()}
             rows={page.rows}
             rowKey={(row) => row.name}
             openKey={name}

@@ -1,20 +1,23 @@
 /** Says why the waiting jobs of a queue do not start. */
 import type { VNode } from 'preact';
 import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
+import { isLive } from '../../common/overview.js';
+import { useCall } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
 import { Button, KeyText, Notice, Time } from '../../kit/index.js';
 import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
+import { POLLING } from './parts.js';
 import { hasNoWorkers } from './queue-state.js';
 
 interface Props {
   readonly queue: QueueRow;
   readonly workers: readonly Worker[];
-  readonly usedUp: Worker['rateLimit'];
   readonly groups: readonly JobGroup[];
 }
 
 export function WhyJobsWait(facts: Props): VNode | null {
   const { queue } = facts;
+  if (!isLive.value) return null;
   if (queue.problem !== undefined) {
     return (
       <Notice tone="bad" title="A stored record is invalid.">
@@ -31,13 +34,13 @@ export function WhyJobsWait(facts: Props): VNode | null {
     );
   }
 
-  if (queue.waiting === 0) return null;
+  if (queue.waiting === 0) return queue.running === 0 && queue.delayed > 0 ? <DelayedJobs {...facts} /> : null;
   if (hasNoWorkers(queue)) {
     return (
       <>
         <Notice tone="warn" title={`No worker is available for the ${formatCount(queue.waiting, 'waiting job')}.`}>
-          {queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. Start a process that calls{' '}
-          <code>work()</code> on this queue.
+          {queue.ready !== undefined && `${queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. `}
+          Start a process that calls <code>work()</code> on this queue.
         </Notice>
         <JobsBlockedByGroup {...facts} />
       </>
@@ -56,27 +59,55 @@ function waitOf(count: number, noun: string): string {
   return `${formatCount(count, noun)} ${count === 1 ? 'is waiting' : 'are waiting'}`;
 }
 
-function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
-  if (queue.ready === 0) return null;
+function areAllBusy(queue: QueueRow, workers: readonly Worker[]): boolean {
+  return workers.length === queue.workers && queue.running >= workers.reduce((sum, { parallel }) => sum + parallel, 0);
+}
+
+/** Names what a job waits for, apart from a delay. `ahead` is the first job of its group, if that is another. */
+export function obstacleOf(queue: QueueRow, workers: readonly Worker[], ahead: string | undefined): string | undefined {
+  if (queue.paused) return "the end of the queue's pause";
+  if (ahead !== undefined) return 'the earlier jobs of its group';
+  if (hasNoWorkers(queue)) return 'a worker';
+  if (queue.usedUp) return 'the rate limit';
+  return areAllBusy(queue, workers) ? 'a free worker' : undefined;
+}
+
+function DelayedJobs({ queue }: Props): VNode {
+  const job = useCall('jobs', { queue: queue.name, state: 'delayed' }, POLLING).data?.rows[0];
+  return (
+    <Notice title={`${formatCount(queue.delayed, 'job is', 'jobs are')} delayed, and no job can start now.`}>
+      {job?.dueAt !== undefined && (
+        <>
+          The job <KeyText value={job.id} wrap /> is due <Time at={job.dueAt} />
+          {job.error === undefined ? '.' : `: ${job.error}`}
+        </>
+      )}
+    </Notice>
+  );
+}
+
+function ReadyJobs({ queue, workers }: Props): VNode | null {
+  const { ready, usedUp } = queue;
+  if (ready === 0) return null;
+  const waiting = ready === undefined ? 'Any ready job is waiting' : waitOf(ready, 'ready job');
   if (usedUp !== undefined) {
     return (
-      <Notice title={`${waitOf(queue.ready, 'ready job')} for the rate limit.`}>
+      <Notice title={`${waiting} for the rate limit.`}>
         The workers start at most {formatCount(usedUp.count, 'job')} per {formatSetting(usedUp.perMs)}.
       </Notice>
     );
   }
 
-  const slots = workers.reduce((sum, { parallel }) => sum + parallel, 0);
-  if (workers.length !== queue.workers || queue.running < slots) return null;
+  if (!areAllBusy(queue, workers)) return null;
   return (
-    <Notice title={`${waitOf(queue.ready, 'ready job')} for a free worker.`}>
+    <Notice title={`${waiting} for a free worker.`}>
       All workers are busy. Start another, or raise <code>parallel</code>.
     </Notice>
   );
 }
 
 function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
-  const behind = queue.waiting - queue.ready;
+  const behind = queue.waiting - (queue.ready ?? queue.waiting);
   const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
   // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes
   // progress.
