@@ -1,7 +1,7 @@
 /** Tests that breaking a lock or revoking a lease ends only what the dialog has named. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { waitUntil } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { goTo, loseNextResponse, press, sees } from './actions.js';
 import { browserTest, checkAccessibility, screenshot } from './harness.js';
@@ -39,7 +39,7 @@ browserTest(
   'Break spares the next holder, also after a lost response',
   async ({ store, open }) => {
     const first = await store.lock('broken', { ttlMs });
-    const waiting = store.lock('broken', { ttlMs });
+    const waiting = store.lock('broken', { ttlMs, waitMs: CONDITION_TIMEOUT_MS });
     const page = await open(panelOf('broken'));
     await page.getByRole('list', { name: 'Waiting' }).getByRole('listitem').waitFor();
     await screenshot(page, 'lock');
@@ -51,8 +51,8 @@ browserTest(
     await press(page, 'Break the lock');
     await sees(page, 'Nothing was broken, because this holder has left.');
 
-    const next = store.lock('broken', { ttlMs });
-    await sees(page, `Revision ${second.revision}`);
+    const next = store.lock('broken', { ttlMs, waitMs: CONDITION_TIMEOUT_MS });
+    await page.getByRole('list', { name: 'Holder' }).getByText(`Revision ${second.revision}`).waitFor();
     await loseNextResponse(page, 'lock/break');
     await press(page, 'Break');
     const sent = page.waitForRequest('**/lock/break');
