@@ -68,7 +68,11 @@ function clusterOf(voters: number, reachable: number, state: Health['state']): O
     health,
     selfId: 'b',
     leaderId: 'b',
-    members: [{ id: 'b', name: 'node2' }],
+    members: Array.from({ length: voters }, (_, at) => ({
+      ...(at === 0 && { id: 'b', name: 'node2' }),
+      isVoter: true,
+      contact: at < reachable ? 'answering' : 'unreachable',
+    })),
     leaderships,
   } as unknown as Overview;
 }
@@ -96,7 +100,7 @@ test('the health summary states how many failures the cluster tolerates', () => 
 
 test('the UI warns when removing a running member would leave the cluster without a quorum', () => {
   const degraded = clusterOf(3, 2, 'degraded');
-  assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /too few of them can be reached/);
+  assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /so all writes will stop/);
   assert.match(
     quorumAfter(degraded, { contact: 'unreachable' } as MemberView, -1),
     /2 voters with a quorum of 2, and then tolerates no failure/,
