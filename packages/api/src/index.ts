@@ -35,13 +35,16 @@ export type {
   FailedAttempt,
   Job,
   JobHandler,
+  JobWithParts,
   JobWork,
   NewJob,
   NewJobOptions,
   QueueOptions,
   WorkOptions,
 } from './recipes/queue/options.js';
+export type { JobPart, QueuedPart } from './recipes/queue/parts.js';
 export type { FailedJob, Queue } from './recipes/queue/queue.js';
+export type { Repeat, RepeatOptions } from './recipes/queue/repeats.js';
 export type { QueueWorker } from './recipes/queue/worker-lease.js';
 export type { FixedWindowOptions, RateLimitOptions, RateLimitResult } from './recipes/rate-limit/options.js';
 export type { Run, ScheduleOptions } from './recipes/schedule/options.js';

@@ -26,6 +26,7 @@ export type {
   QueueOptions,
   RangeSettings,
   RateLimitOptions,
+  RepeatOptions,
   ScheduleOptions,
   Schema,
   SemaphoreOptions,

@@ -1,7 +1,7 @@
-/** Evaluates cron patterns. Schedules load this module lazily. */
+/** Evaluates cron patterns. Schedules and repeats load this module lazily. */
 import { Cron } from 'croner';
 import { invalid, messageOf } from '../common/errors.js';
-import { TEXT_CHARS_MAX } from '../common/records.js';
+import { TEXT_CHARS_MAX, truncateText } from '../common/records.js';
 
 /** Number of years that are searched for a stored pattern's next time. Weekdays and leap years repeat after 28. */
 const YEARS_MAX = 29;
@@ -9,6 +9,8 @@ const YEARS_MAX = 29;
 const LAST_YEAR = 9999;
 /** Maximum length of a stored pattern's year field. Parsing each of its ranges loops over thousands of years. */
 const YEAR_CHARS_MAX = 40;
+const KNOWN_TIMES_MAX = 10_000;
+const INVALID = 'the pattern is invalid, or this runtime does not support its time zone';
 
 /** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
 export function parseCron(pattern: string, timeZone: string): Cron {
@@ -42,7 +44,7 @@ export function storedTimesAfter(
     // The constructor accepts an unknown time zone. match() refuses it, and searches for nothing.
     times.match(new Date(0));
   } catch {
-    return 'the pattern is invalid, or this runtime does not support its time zone';
+    return INVALID;
   }
 
   // A single date needs no search, and a nickname such as @daily matches every year.
@@ -55,6 +57,33 @@ export function storedTimesAfter(
   } catch (error) {
     return `the library croner failed to compute the next run: ${messageOf(error)}`;
   }
+}
+
+/** The last result of timeAfter() for each zone and pattern. Thousands of repeats may share a few patterns. */
+const knownTimes = new Map<string, { readonly fromMs: number; readonly nextMs: number }>();
+
+/** Like storedTimesAfter(), for one date. */
+export function timeAfter(pattern: string, timeZone: string, dateMs: number): number | undefined | string {
+  const name = JSON.stringify([timeZone, pattern]);
+  const known = knownTimes.get(name);
+  if (known !== undefined && known.fromMs <= dateMs && dateMs < known.nextMs) return known.nextMs;
+
+  const times = storedTimesAfter(pattern, timeZone, [dateMs]);
+  if (typeof times === 'string') return times;
+  const [nextMs] = times;
+  if (knownTimes.size >= KNOWN_TIMES_MAX) knownTimes.clear();
+  if (nextMs !== undefined) knownTimes.set(name, { fromMs: dateMs, nextMs });
+  return nextMs;
+}
+
+/** Like timeAfter(), but throws if the pattern or the time zone is invalid, or if the pattern matches no later time. */
+export function firstTimeAfter(pattern: string, timeZone: string, dateMs: number): number {
+  const nextMs = timeAfter(pattern, timeZone, dateMs);
+  if (typeof nextMs === 'number') return nextMs;
+  if (nextMs === undefined) throw invalid(`the schedule "${pattern}" does not match any future time`);
+  // The library's own error says what is wrong.
+  if (nextMs === INVALID) parseCron(pattern, timeZone);
+  throw invalid(`invalid schedule "${truncateText(pattern)}": ${nextMs}`);
 }
 
 /** Limits a pattern to the first YEARS_MAX years that it allows after `date`. Returns undefined if it allows none. */

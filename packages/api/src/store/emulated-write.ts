@@ -15,16 +15,12 @@ import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from '.
 import { boundedIncrementsIn, outOfBoundsError } from './bounded-increments.js';
 import type { Leases } from './leases.js';
 import { when } from './operations.js';
+import { refusal } from './refused-keys.js';
 
 type Put = MessageInit<PutRequest>;
 
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
-
-/** An operation that fails its whole transaction if its branch runs, and only then. */
-function failingOperation(key: Uint8Array | undefined): Operation {
-  return { requestRange: { key, revision: Number.MAX_SAFE_INTEGER, countOnly: true } };
-}
 
 /**
  * Asks a transaction to save a copy of a computed value, such as the result of an increment, under other keys.
@@ -166,9 +162,7 @@ export class EmulatedWrite {
       // The branch of an out-of-bounds increment did not run at the read, but a condition may change before the commit.
       plain.set(
         one,
-        exceeding.has(one)
-          ? failingOperation(put.key)
-          : await this.#toStandardPut(put, present.get(one), values.get(one)),
+        exceeding.has(one) ? refusal(put.key ?? '') : await this.#toStandardPut(put, present.get(one), values.get(one)),
       );
     }
 
@@ -205,7 +199,7 @@ export class EmulatedWrite {
     const success: Operation[] = this.#keys.map((key) => ({ requestRange: { key } }));
     if (boundedIncrementsIn(this.#request).length > 0) {
       const harmless = { requestRange: { key: this.#keys[0], countOnly: true } };
-      // The caller's own read of a future revision fails here, and so is never mistaken for a failingOperation().
+      // The caller's own read of a future revision fails here, and so is never mistaken for a refusal().
       success.push({
         requestTxn: mapOperations(this.#request, (one) => (one.requestRange?.revision ? one : harmless)),
       });

@@ -1,14 +1,29 @@
 /** Finds the key for which a store has refused a transaction. etcd's errors name none. */
 import { contains, type KeySpan } from '../arguments/key-order.js';
-import { StoreError, withDetail } from '../common/errors.js';
+import { invalid, StoreError, withDetail } from '../common/errors.js';
 import { formatNameList, textOfId } from '../common/key-texts.js';
-import { keyIdOf } from '../common/octets.js';
+import { keyIdOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
 import { spansChangedBy } from './once-markers.js';
+
+/** A process may hold several copies of the library, so the operation carries its reason itself. */
+const REASON = Symbol.for('quorate.refusal');
+
+/** Returns an operation that fails its whole transaction if its branch runs, and only then. */
+export function refusal(key: Uint8Array | string, reason?: string): Operation {
+  const read = { key: octets(key), revision: Number.MAX_SAFE_INTEGER, countOnly: true };
+  return Object.defineProperty({ requestRange: read }, REASON, { value: reason });
+}
 
 /** Adds the key to the error's message, and returns the error. */
 export function withRefusedKey(error: unknown, ...branches: readonly (readonly Operation[])[]): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
+  if (error.code === 'future-revision') {
+    const reason = leavesOf(branches.flat())
+      .map((leaf) => (leaf as { readonly [REASON]?: string })[REASON])
+      .find(Boolean);
+    if (reason !== undefined) return invalid(reason, error);
+  }
   const detail = detailOf(error.message, branches);
   return detail === undefined ? error : withDetail(error, detail);
 }

@@ -8,10 +8,13 @@ import { describeValue } from '../../arguments/values.js';
 import { backoffMs } from '../../common/backoff.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
+import { withIdleTimeout } from '../../common/progress.js';
 import { type LinkedSignal, linkSignals } from '../../common/signals.js';
 import { JOB_TRACING } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
+import { withRefusedKey } from '../../store/refused-keys.js';
 import { messageWithCauses, stackWithCauses } from '../error-text.js';
+import { commit } from '../reserve.js';
 import { callHook } from '../retry.js';
 import {
   earlierAttemptsOf,
@@ -24,7 +27,8 @@ import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js'
 import { CompletionWrites } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
 import { CRASHED_MESSAGE, jobIn, type QueueKeys, type StoredJob } from './keys.js';
-import type { Job, JobHandler, QueueSettings, WorkOptions } from './options.js';
+import type { JobHandler, JobWithParts, QueueSettings, WorkOptions } from './options.js';
+import { endLostPartOperations, forHandler, type JobPart, partEndOf, readParts, waitAgainOperation } from './parts.js';
 import { recordOf } from './results.js';
 
 /** The state that the attempts of one worker share. */
@@ -50,6 +54,7 @@ interface HandlerResult {
 
 /** Depth to which the causes of an error are searched for an abort. */
 const CAUSES_MAX = 8;
+const NO_PARTS: readonly JobPart[] = Object.freeze([]);
 
 export class Attempt<Type> {
   readonly claim: Claim;
@@ -61,6 +66,7 @@ export class Attempt<Type> {
   readonly #number: number;
   readonly #attemptsMax: number;
   readonly #leaseSignal: AbortSignal;
+  #parts = NO_PARTS;
   #handlerState: 'not-started' | 'running' | 'ended' = 'not-started';
   /** Created on first use, because creating a signal takes longer than many jobs do. */
   #handlerSignal: LinkedSignal | undefined;
@@ -85,6 +91,7 @@ export class Attempt<Type> {
     const { store, claims } = this.#worker;
     const { crashes } = this.claim;
     const job = this.#job;
+    if (job.parts !== undefined && !(await this.#loadParts(job.parts))) return;
     if (hasUsedAllAttempts(job, crashes, this.#attemptsMax)) {
       const message = crashes.wasAlone || job.failures === 0 ? CRASHED_MESSAGE : (job.error ?? CRASHED_MESSAGE);
       return await this.#fail(new Error(message), this.#number - 1, 0);
@@ -95,6 +102,27 @@ export class Attempt<Type> {
     );
     const isRecorded = await store.running(recording);
     if (!isRecorded) await claims.release(this.claim);
+  }
+
+  /** Reads how the job's parts have ended. Ends the claim and returns false if the handler cannot start. */
+  async #loadParts(count: number): Promise<boolean> {
+    const { store, queue, claims, interrupted } = this.#worker;
+    const [{ keys }, { claim }, call] = [queue, this, withIdleTimeout({ signal: interrupted })];
+    const { id, crashes } = claim;
+    const parts = await claims.withRetries(interrupted, () => readParts(store, keys, id, count, call));
+    const isPending = parts?.some(({ state }) => state === 'pending');
+
+    // The crashes go into the job's record first. The job then comes back here at once.
+    if (parts === undefined || (isPending && crashes.alone + crashes.shared > 0)) await claims.release(claim);
+    else if (parts.length < count) {
+      await this.#recordFailure(new JobError("the keys of the job's parts have been deleted", { retry: false }));
+    } else if (isPending) {
+      // A user may run a job without a permission on the queues of its parts. The next check then tries again.
+      await commit(store, [], endLostPartOperations(keys, id, parts), [], call).catch(() => {});
+      const ageMs = store.clock.dateMs() - (this.#job.addedAt ?? 0);
+      await claims.putBack(claim, [waitAgainOperation(keys, id, count, ageMs)]);
+    } else this.#parts = parts.map(forHandler);
+    return this.#parts !== NO_PARTS;
   }
 
   /** Aborts the handler's signal, because the claim has been deleted. */
@@ -175,10 +203,12 @@ export class Attempt<Type> {
     }
   }
 
-  #jobForHandler(value: Type): Job<Type> {
+  #jobForHandler(value: Type): JobWithParts<Type> {
     const { id, revision } = this.claim;
-    const { group, addedAt } = this.#job;
-    const job = { id, value, attempt: this.#number, key: this.#worker.queue.keys.of('claims', id), revision };
+    const { group, addedAt, plannedAt } = this.#job;
+    const key = this.#worker.queue.keys.of('claims', id);
+    const job = { id, value, attempt: this.#number, parts: this.#parts, key, revision };
+    if (plannedAt !== undefined) Object.assign(job, { plannedAt });
     if (group !== undefined) Object.assign(job, { group });
     if (addedAt !== undefined) Object.assign(job, { addedAt });
     return job;
@@ -203,10 +233,12 @@ export class Attempt<Type> {
     const resultRecord =
       queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
     if (resultRecord !== undefined) queue.eviction.add(resultRecord.length);
-    const done: DoneJob = { claim, job: this.#job, resultRecord };
+    const partEnd = this.#job.parent && partEndOf(queue.keys, claim.id, this.#job, 'done', { result });
+    const done: DoneJob = { claim, job: this.#job, resultRecord, partEnd };
     if (effects.isEmpty) return this.#finish(done).then(() => true);
     // The handler's writes get a transaction of their own, so that their refusal or their size affects no other job.
-    return claims.finishWith(done, effects).catch((error: unknown) => {
+    return claims.finishWith(done, effects).catch((cause: unknown) => {
+      const error = withRefusedKey(cause, effects.operations);
       // The JobError below is the worker's own, so the handler has not expected this failure.
       this.#worker.onUnexpectedError(error, claim.id);
       return this.#recordFailure(withoutRetryIfInvalid(error, effects, queue.keys, claim.id));

@@ -17,6 +17,7 @@ import {
   type Crashes,
   crashesOf,
   jobIn,
+  NO_ROOM_FOR_ERROR,
   type QueueKeys,
   RESULTS,
   type RunMode,
@@ -25,6 +26,7 @@ import {
   unparsedJobIn,
 } from './keys.js';
 import type { QueueSettings } from './options.js';
+import { endPartOperations, leaseOperations, type PartEnd, partEndOf } from './parts.js';
 
 /** A job that a worker is about to claim, as its dispatcher saw it. */
 export interface ChosenJob {
@@ -55,6 +57,8 @@ export interface DoneJob {
   readonly job: StoredJob;
   /** The record to keep, if the queue keeps any (results.ts). */
   readonly resultRecord: Uint8Array | undefined;
+  /** The result for the job's parent, if the job is a part. */
+  readonly partEnd: PartEnd | undefined;
 }
 
 /** A finished job, and the job that the worker claims in the same transaction to run next. */
@@ -80,6 +84,8 @@ export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepM
 
 /** Shortest time in milliseconds between two warnings of a worker about a lack of space in the store. */
 const WARNING_INTERVAL_MS = 60_000;
+/** Milliseconds by which the keys of a failed job's parts outlast that job, whose write may have to wait. */
+const PARTS_MARGIN_MS = 60_000;
 
 export class Claims {
   /** For each running job, the callbacks that choose and receive the job to run after it. */
@@ -155,8 +161,8 @@ export class Claims {
         if (this.#expectsPostponed) operations.push(op.delete(this.#postponedKey(step.claim)));
         else compare.push(when.absent(this.#postponedKey(step.claim)));
       }
-      const isGrowing = steps.some(({ resultRecord }) => resultRecord !== undefined);
-      return this.#trackUnknownClaim(this.#write(compare, operations, isGrowing));
+      operations.push(...endPartOperations(...steps.map(({ partEnd }) => partEnd)));
+      return this.#trackUnknownClaim(this.#write(compare, operations, steps.some(takesSpace)));
     };
 
     const { succeeded, revision, results } = await this.#withDoneLease(steps, write);
@@ -170,8 +176,9 @@ export class Claims {
    */
   async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
-    // The last write below has its operations in both branches, and so would carry the result record twice.
-    if (done.resultRecord !== undefined && (await this.finishWith(done, new CompletionWrites()))) return;
+    // The last write below has its operations in both branches, and so would carry a result twice.
+    if ((done.resultRecord ?? done.partEnd) && (await this.finishWith(done, new CompletionWrites()))) return;
+    if (done.partEnd !== undefined) return await this.release(claim);
 
     const write = async (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#finishOperations({ ...done, resultRecord: undefined }, lease);
@@ -203,8 +210,9 @@ export class Claims {
       const compare = this.#excused.has(claim) ? [this.#isClaimHeld(claim)] : this.#isUntouched(claim);
       return this.#writeWithNextClaim(claim, done, (next, claimOperations) => {
         const finishing = this.#finishOperations({ ...done, resultRecord }, lease, next);
-        const all = [...operations, ...finishing, op.delete(this.#postponedKey(claim)), ...claimOperations];
-        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || resultRecord !== undefined);
+        const own = [...finishing, op.delete(this.#postponedKey(claim)), ...endPartOperations(done.partEnd)];
+        const all = [...operations, ...own, ...claimOperations];
+        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || takesSpace({ ...done, resultRecord }));
       });
     };
 
@@ -259,6 +267,17 @@ export class Claims {
   }
 
   /**
+   * Ends a claim for which no handler has run, and returns its permit of the rate limit. `preferred` replaces
+   * `operations` if the store has room.
+   */
+  async putBack(claim: Claim, operations: readonly Operation[], preferred?: readonly Operation[]): Promise<void> {
+    const permit = this.#permitKey(claim.permit);
+    const ending = [...this.#releaseOperations(claim)];
+    if (permit !== undefined) ending.push(op.txn([when.modRevision(permit, '=', claim.revision)], [op.delete(permit)]));
+    await this.#writeIfClaimHeld(claim, [...ending, ...operations], preferred && [...ending, ...preferred]);
+  }
+
+  /**
    * Deletes the marker by which the claim's end would count as a crash. The claim stays, because its handler still
    * runs, and may yet finish.
    */
@@ -287,7 +306,11 @@ export class Claims {
       ? delayOperations(this.#store, keys, id, outcome.retryAfterMs)
       : dequeueOperations(keys, id, job);
     const ending = [...this.#releaseOperations(claim), op.delete(this.#postponedKey(claim)), ...delayOrLeave];
-    if (!isRetried) ending.push(...this.#resultOperations(id, undefined));
+    if (!isRetried) {
+      const partEnd = partEndOf(keys, id, job, 'failed', { error: job.error ?? NO_ROOM_FOR_ERROR });
+      ending.push(...this.#resultOperations(id, undefined), ...endPartOperations(partEnd));
+      ending.push(...(await this.#expirePartsOperations(id, job.parts, outcome.keepMs)));
+    }
 
     try {
       const withStack = stack && [...moveOperations({ ...job, stack }), ...ending];
@@ -308,6 +331,14 @@ export class Claims {
         (await this.#writeIfClaimHeld(claim, moveOperations(bare))) && (await this.#writeIfClaimHeld(claim, ending))
       );
     }
+  }
+
+  /** A failed job keeps the keys of its parts for retry(). They must expire if the job does. */
+  async #expirePartsOperations(id: string, count?: number, keepMs?: number): Promise<readonly Operation[]> {
+    if (count === undefined || keepMs === undefined) return [];
+    const grant = (): Promise<bigint> =>
+      expiringLease(this.#store, `${this.#keys.parts(id)}expiry`, keepMs + PARTS_MARGIN_MS);
+    return leaseOperations(this.#keys, id, count, (await this.withRetries(this.#store.closed, grant)) ?? 0n);
   }
 
   /**
@@ -415,12 +446,10 @@ export class Claims {
       op.put(keys.marker(runMode, id), ''),
     ];
 
-    const { rateLimit } = this.#queue;
-    if (rateLimit !== undefined) {
-      const ttlMs = Math.ceil(rateLimit.perMs);
-      const permitKey = `${keys.permits}${ttlMs}/${permit}`;
+    const permitKey = this.#permitKey(permit);
+    if (permitKey !== undefined) {
       conditions.push(when.absent(permitKey));
-      operations.push(op.put(permitKey, '', { ttlMs }));
+      operations.push(op.put(permitKey, '', { ttlMs: this.#queue.rateLimit?.perMs }));
     }
 
     const group = isSuccessor ? done?.job.group : undefined;
@@ -443,6 +472,7 @@ export class Claims {
       op.delete(keys.of('jobs', id)),
       ...(isRemembered ? [op.put(keys.of('done', id), job.token ?? '', { lease })] : []),
       ...this.#resultOperations(id, resultRecord),
+      ...(job.parts === undefined ? [] : [op.delete({ prefix: keys.parts(id) })]),
       ...this.#releaseOperations(claim),
       // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete
       // and put a key.
@@ -539,6 +569,11 @@ export class Claims {
     ];
   }
 
+  #permitKey(permit: number): string | undefined {
+    const { rateLimit } = this.#queue;
+    return rateLimit && `${this.#keys.permits}${Math.ceil(rateLimit.perMs)}/${permit}`;
+  }
+
   #postponedKey({ id }: Claim): string {
     return this.#keys.marker('postponed', id);
   }
@@ -548,17 +583,25 @@ export class Claims {
   }
 }
 
-/**
- * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which expires by the wall
- * clock. A granted lease would not count down while the store is closed.
- */
+/** Returns the leases of a queue's `done` keys. */
 export function doneLeasesOf(store: BasicStore, keys: QueueKeys, rememberMs: number): SharedLeases {
-  const grant = async (ttlMs: number): Promise<bigint> => {
-    const key = `${keys.internalPrefix}remembered/${newToken(store)}`;
-    const { results } = await commit(store, [], [op.put(key, '', { ttlMs }), op.get(key)]);
-    return firstKeyValueOf(results[1])?.lease as bigint;
-  };
+  const grant = (ttlMs: number): Promise<bigint> =>
+    expiringLease(store, `${keys.internalPrefix}remembered/${newToken(store)}`, ttlMs);
   return new SharedLeases(grant, store.clock, rememberMs);
+}
+
+/**
+ * Puts a key with `ttlMs`, and returns its lease, which expires by the wall clock. A granted lease would not count down
+ * while the store is closed.
+ */
+async function expiringLease(store: BasicStore, key: string, ttlMs: number): Promise<bigint> {
+  const { results } = await commit(store, [], [op.put(key, '', { ttlMs }), op.get(key)]);
+  return firstKeyValueOf(results[1])?.lease as bigint;
+}
+
+/** Whether the records of a finished job take more space than its deletion frees. */
+function takesSpace({ claim, resultRecord, partEnd }: DoneJob): boolean {
+  return resultRecord !== undefined || (partEnd?.record.length ?? 0) > claim.stored.length;
 }
 
 /** Returns the job with the crashes that its marker keys have counted added to its own fields. */

@@ -39,7 +39,7 @@ export class CompletionBatcher {
   /** Never rejects: after any error, the separate writes find out which job is affected, and how. */
   add(step: FinishAndClaim): Promise<NextClaimResult> {
     const batch = (this.#batch ??= this.#open());
-    batch.bytes += step.claim.stored.length + (step.resultRecord?.length ?? 0);
+    batch.bytes += step.claim.stored.length + (step.resultRecord?.length ?? 0) + (step.partEnd?.record.length ?? 0);
     if (batch.steps.push(step) >= this.#jobsMax || batch.bytes >= BYTES_MAX) this.#batch = undefined;
     return new Promise((resolve) => void batch.resolvers.push(resolve));
   }

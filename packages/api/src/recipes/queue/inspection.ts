@@ -16,11 +16,13 @@ import {
   jobIn,
   NO_ROOM_FOR_ERROR,
   type QueueKeys,
+  REPEAT_IDS,
   RESULTS,
   type StoredJob,
   stackOf,
   textOfJob,
 } from './keys.js';
+import { WAITS_FOR_PARTS } from './parts.js';
 import type { QueueWorker } from './worker-lease.js';
 
 /** A job that is done is deleted, unless its queue has `keepDoneMs`. */
@@ -87,6 +89,14 @@ export interface QueuedJob<Type> {
   readonly dueAt?: number;
   /** Host name and process id of the worker that runs the job. */
   readonly process?: string;
+  /** Planned time of a repeat's run. */
+  readonly plannedAt?: number;
+  /** Number of the job's parts, if it has any. `queue.parts()` lists them. */
+  readonly parts?: number;
+  /** True if the job is delayed until its parts have ended. It then has no `dueAt`. */
+  readonly waitsForParts?: true;
+  /** The job of which this job is a part. */
+  readonly parent?: { readonly queue: string; readonly id: string };
 }
 
 /** Number of jobs that a listing reads at a time. */
@@ -113,14 +123,17 @@ export async function stateCountsOf(
   call: CallOptions,
 ): Promise<Omit<QueueCounts, 'ready'>> {
   const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;
-  const prefixes = [...kinds.map((kind) => keys.of(kind, '')), keys.workers];
+  const repeats = kinds.slice(0, 3).map((kind) => keys.of(kind, REPEAT_IDS));
+  const prefixes = [...repeats, ...kinds.map((kind) => keys.of(kind, '')), keys.workers];
   const { results } = await store
     .txn()
     .do(...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused))
     .commit(call);
 
-  const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = results.map((result) =>
-    result.kind === 'range' ? result.count : 0,
+  const counts = results.map((result) => (result.kind === 'range' ? result.count : 0));
+  const ofRepeats = counts.splice(0, repeats.length);
+  const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = counts.map(
+    (count, at) => count - (ofRepeats[at] ?? 0),
   );
   const waiting = Math.max(0, jobs - running - delayed);
   return { running, waiting, delayed, failed, ...(done > 0 && { done }), workers, paused: paused > 0 };
@@ -147,12 +160,12 @@ export async function jobOf<Type>(
 
   const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
-  if (job === undefined) return undefined;
+  if (job === undefined || job.repeat !== undefined) return undefined;
 
   const ended = failed === undefined ? 'done' : 'failed';
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
-  const { group, attempts, addedAt, failedAt, doneAt } = job;
+  const { group, attempts, addedAt, failedAt, doneAt, plannedAt, parts, parent } = job;
 
   // A stored `postponed` marker can be older than its job's last failure, and then says nothing. An import writes the
   // marker before the job's first version.
@@ -170,6 +183,10 @@ export async function jobOf<Type>(
     failedAt,
     dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
     process: state === 'running' ? truncateText(textOf((claim as KeyValue).value)) : undefined,
+    plannedAt,
+    parts,
+    waitsForParts: (state === 'delayed' && textOf((delay as KeyValue).value) === WAITS_FOR_PARTS) || undefined,
+    parent: parent && { queue: parent.queue, id: parent.id },
   };
   return {
     id,
@@ -229,6 +246,15 @@ async function idsOfGroup(
 
 /** Returns the ids of all jobs in a state, in the order of a listing. */
 export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
+  return (await idsWithRepeatsOf(store, keys, state, call)).filter((id) => !id.startsWith(REPEAT_IDS));
+}
+
+async function idsWithRepeatsOf(
+  store: BasicStore,
+  keys: QueueKeys,
+  state: JobState,
+  call: CallOptions,
+): Promise<string[]> {
   if (state === 'waiting') {
     const backlog = new Backlog(keys, Number.POSITIVE_INFINITY);
     const { entries } = await backlog.read(store, call);

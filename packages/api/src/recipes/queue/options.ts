@@ -2,13 +2,15 @@
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
+import type { Operation } from '../../store/backend.js';
 import type { SharedLeases } from '../../store/shared-leases.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';
 import { delay } from './delay-check.js';
 import type { Eviction } from './eviction.js';
-import { GROUP_LENGTH_MAX, isGroup, type QueueKeys } from './keys.js';
+import { GROUP_LENGTH_MAX, isGroup, type QueueKeys, REPEAT_IDS } from './keys.js';
+import type { JobPart } from './parts.js';
 
 export interface QueueOptions<Type, Input = Type> {
   /** Schema that validates each job's value, both when the job is added and before it runs. Default: any JSON. */
@@ -85,6 +87,11 @@ export interface JobSettings {
   readonly attempts?: number | undefined;
   /** Time limit of an attempt at this job in milliseconds. Default: the queue's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Jobs from `prepare()` of any queue, which are added together with this job. The job starts when each part is done,
+   * has failed for good or was removed. A part may have parts. Default: none.
+   */
+  readonly parts?: readonly Operation[] | undefined;
 }
 
 export interface NewJobOptions extends CallOptions, JobSettings {}
@@ -94,13 +101,21 @@ export interface NewJob<Type> extends JobSettings {
   readonly value: Type;
 }
 
+export const PRIORITY_MAX = 2_097_152;
+
 export const JOB_CHECKS: OptionChecks<JobSettings> = {
-  id: checks.name,
+  id(name, value) {
+    const id = checks.name(name, value);
+    if (id.startsWith(REPEAT_IDS))
+      throw checks.invalidValue(name, id, `an id that does not begin with "${REPEAT_IDS}"`);
+    return id;
+  },
   delayMs: delay,
-  priority: checks.integer(-2_097_152, 2_097_152),
+  priority: checks.integer(-PRIORITY_MAX, PRIORITY_MAX),
   group: checks.kind(`a well-formed Unicode string of 1 to ${GROUP_LENGTH_MAX} characters`, isGroup),
   attempts: QUEUE_CHECKS.attempts,
   timeoutMs: QUEUE_CHECKS.timeoutMs,
+  parts: checks.kind('a list of jobs, each from `await queue.prepare(value)`', Array.isArray),
 };
 
 export const ADD_CHECKS: OptionChecks<NewJobOptions> = { ...CALL_OPTION_CHECKS, ...JOB_CHECKS };
@@ -123,18 +138,26 @@ export interface Job<Type> {
    * stored job may lack it, for example after a retry at the size limit.
    */
   readonly addedAt?: number;
+  /** Planned time in milliseconds since 1970, if the job is a run of a repeat. */
+  readonly plannedAt?: number;
   /** Key of this worker's claim on the job. */
   readonly key: string;
   /** Revision at which the job was claimed. Increases with each attempt, so it can serve as a fencing token. */
   readonly revision: number;
 }
 
+/** A job as its handler gets it. `PartResult` is the type of its parts' results. */
+export interface JobWithParts<Type, PartResult = unknown> extends Job<Type> {
+  /** How the job's parts have ended, in the order in which they were given. Empty for a job without parts. */
+  readonly parts: readonly JobPart<PartResult>[];
+}
+
 /**
  * Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping, and at the job's time
  * limit.
  */
-export type JobHandler<Type> = (
-  job: Job<Type>,
+export type JobHandler<Type, PartResult = unknown> = (
+  job: JobWithParts<Type, PartResult>,
   context: { readonly signal: AbortSignal; readonly completion: Completion },
 ) => unknown;
 

@@ -22,19 +22,12 @@ import { withMarkerKey } from '../../store/once-markers.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, schemaCodec } from '../codecs.js';
 import { commit } from '../reserve.js';
-import {
-  type AddResult,
-  addBatched,
-  addJob,
-  enqueueOperations,
-  newToken,
-  type PreparedJob,
-  unusedIdConditions,
-} from './adding.js';
+import { type AddResult, addBatched, addJob, enqueueOperations, type PreparedJob } from './adding.js';
 import { addInBatches } from './batches.js';
-import { delayOperations, doneLeasesOf } from './claims.js';
+import { doneLeasesOf } from './claims.js';
 import { DedupKeys } from './dedup-keys.js';
 import { destroyQueue } from './destroy.js';
+import { type Draft, draftOf, markAdded, operationOf, prepareJob, withTakenId } from './drafts.js';
 import { Eviction } from './eviction.js';
 import {
   errorOf,
@@ -46,7 +39,7 @@ import {
   type QueuedJob,
   workersOf,
 } from './inspection.js';
-import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
+import { jobIn, QueueKeys, REPEAT_IDS, unparsedJobIn } from './keys.js';
 import {
   ADD_CHECKS,
   JOB_CHECKS,
@@ -61,9 +54,11 @@ import {
   type QueueSettings,
   type WorkOptions,
 } from './options.js';
+import { type QueuedPart, readParts, retryOperations } from './parts.js';
 import { countsOf } from './readiness.js';
 import { register } from './registry.js';
 import { removeJob } from './removal.js';
+import { REPEAT_CHECKS, type Repeat, type RepeatOptions, repeatsOf, setRepeat } from './repeats.js';
 import { waitUntilFinished } from './results.js';
 import { work } from './worker.js';
 import type { QueueWorker } from './worker-lease.js';
@@ -177,6 +172,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     const given = { json: typeof json === 'string' ? json : await json, options: checked };
     if (
       checked.id !== undefined ||
+      checked.parts !== undefined ||
       given.json.length > BATCHED_CHARS_MAX ||
       !mayBatch(checked) ||
       DedupKeys.of(this.#store, this.#keys.name).areDenied
@@ -199,33 +195,58 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     if (!Array.isArray(jobs)) throw checks.invalidValue('jobs', jobs, 'a list of jobs, each as { value, ...options }');
     const checked = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB_CHECKS));
     const randomIds = orderedIds(checked.filter(({ id }) => id === undefined).length).values();
-    const additions: PreparedJob[] = [];
+    const drafts: Draft[] = [];
     for (const [index, { value, ...settings }] of checked.entries()) {
       const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
-      additions.push(this.#prepareJob(json, settings, settings.id ?? randomIds.next().value));
+      drafts.push(this.#draft(json, settings, settings.id ?? randomIds.next().value));
     }
     this.#batcher?.flush();
-    return await addInBatches(this.#store, this.#keys, additions, call);
+    return await this.#write(drafts, (prepared) => addInBatches(this.#store, this.#keys, prepared, call));
   }
 
   /**
-   * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its
-   * result is that of a nested transaction, whose `succeeded` is false if the id is known. The transaction's other
-   * operations run either way.
+   * Returns an operation that adds a job, for a transaction, a completion or another job's `parts`:
+   * `txn.do(await queue.prepare(value))`. Its result is that of a nested transaction, whose `succeeded` is false if the
+   * id is known. The transaction's other operations run either way.
    */
   async prepare(value: Input, options?: NewJobOptions): Promise<Operation> {
     const checked = checks.optionsOf('prepare', options, ADD_CHECKS);
-    const job = this.#prepareJob(await this.#encode('the value', value), checked);
+    const adding = operationOf(this.#store, this.#draft(await this.#encode('the value', value), checked));
     await register(this.#store, this.#keys.name, boundsOf(checked));
-    const adding = op.txn(unusedIdConditions(this.#keys, job.id), job.success);
     return checked.id === undefined ? withMarkerKey(this.#keys.of('jobs', ''), adding) : adding;
+  }
+
+  /**
+   * Stores a repeat, which adds a job at each time of its cron pattern while a worker of this queue runs. Replaces the
+   * repeat with this id. Storing the same plan again changes nothing.
+   */
+  async repeat(id: string, options: RepeatOptions<Input>): Promise<void> {
+    const { attempts, timeoutMs, ...checked } = checks.optionsOf('repeat', options, REPEAT_CHECKS);
+    const json = await this.#encode('the value', checked.value as Input);
+    const plan = { ...checked, ...this.#limitsOf({ attempts, timeoutMs }) } as RepeatOptions<Input>;
+    await setRepeat(this.#store, this.#keys, checks.name('id', id), json, plan);
+  }
+
+  /** Deletes a repeat. Jobs that it has added stay. Returns false if no repeat has this id. */
+  async removeRepeat(id: string, options?: CallOptions): Promise<boolean> {
+    const remaining = shareDeadline(this.#store.clock, checks.optionsOf('removeRepeat', options, CALL_OPTION_CHECKS));
+    return await removeJob(this.#store, this.#keys, REPEAT_IDS + checks.name('id', id), remaining);
+  }
+
+  /** Returns the queue's repeats, in the order of their ids. */
+  async repeats(options?: CallOptions): Promise<readonly Repeat<Stored>[]> {
+    const call = withIdleTimeout(checks.optionsOf('repeats', options, CALL_OPTION_CHECKS));
+    const found: Repeat<Stored>[] = [];
+    for await (const repeat of repeatsOf<Stored>(this.#store, this.#keys, call)) found.push(repeat);
+    return found;
   }
 
   /**
    * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and
    * is retried later if `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
+   * `PartResult` is the type of the results in `job.parts`.
    */
-  work(handler: JobHandler<Type>, options?: WorkOptions<Stored>): Promise<void>;
+  work<PartResult = unknown>(handler: JobHandler<Type, PartResult>, options?: WorkOptions<Stored>): Promise<void>;
   /**
    * Processes jobs with a handler that uses no completion. A type that is derived from this method takes this
    * signature.
@@ -251,6 +272,13 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
       checks.name('id', id),
       checks.optionsOf('get', options, CALL_OPTION_CHECKS),
     );
+  }
+
+  /** Returns the state of each part of a job, in order. The list is empty once that job is done or removed. */
+  async parts(id: string, options?: CallOptions): Promise<readonly QueuedPart[]> {
+    const remaining = shareDeadline(this.#store.clock, checks.optionsOf('parts', options, CALL_OPTION_CHECKS));
+    const job = await jobOf(this.#store, this.#keys, checks.name('id', id), remaining(), unparsedJobIn);
+    return await readParts(this.#store, this.#keys, id, job?.parts ?? 0, remaining());
   }
 
   /**
@@ -313,6 +341,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     const operations = [
       op.delete(at),
       ...enqueueOperations(this.#store, this.#keys, id, value, { ...kept, failures: 0 }),
+      ...retryOperations(this.#keys, id, job),
     ];
     const isSame = when.modRevision(at, '=', found.modRevision);
     return (await commit(this.#store, [isSame], operations, [], remaining())).succeeded;
@@ -325,8 +354,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   }
 
   /**
-   * Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has
-   * this id.
+   * Deletes a job in any state, and those of its parts that have not ended. A running job loses its claim, and its
+   * signal is aborted. Returns false if no job has this id.
    */
   async remove(id: string, options?: CallOptions): Promise<boolean> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('remove', options, CALL_OPTION_CHECKS));
@@ -352,24 +381,41 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   }
 
   /**
-   * Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers
-   * keep running. Rejects with `invalid` if that would also delete another queue, or keys that are not the queue's.
+   * Deletes all jobs, repeats and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`.
+   * Workers keep running. Rejects with `invalid` if that would also delete another queue, or keys that are not the
+   * queue's.
    */
   async destroy(options?: CallOptions): Promise<void> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
     await destroyQueue(this.#store, this.#keys, remaining);
   }
 
-  #addOne({ json, options }: AddRequest): Promise<AddResult> {
-    const job = this.#prepareJob(json, options);
-    const withExplicitId = (): PreparedJob => this.#prepareJob(json, { ...options, id: job.id });
-    return addJob(this.#store, this.#keys, job, withExplicitId, boundsOf(options));
+  async #addOne({ json, options }: AddRequest): Promise<AddResult> {
+    const [store, draft] = [this.#store, this.#draft(json, options)];
+    const withExplicitId = (): PreparedJob => prepareJob(store, this.#draft(json, { ...options, id: draft.id }));
+    const [result] = await this.#write([draft], async ([job]) => [
+      await addJob(store, this.#keys, job as PreparedJob, withExplicitId, boundsOf(options)),
+    ]);
+    return result as AddResult;
+  }
+
+  async #write(
+    drafts: readonly Draft[],
+    write: (jobs: readonly PreparedJob[]) => Promise<readonly AddResult[]>,
+  ): Promise<readonly AddResult[]> {
+    try {
+      const results = await write(drafts.map((draft) => prepareJob(this.#store, draft)));
+      for (const [at, { added }] of results.entries()) if (added) markAdded(drafts[at] as Draft);
+      return results;
+    } catch (error) {
+      throw await withTakenId(this.#store, error, drafts);
+    }
   }
 
   async #addAll(all: readonly AddRequest[]): Promise<readonly (AddResult | Promise<AddResult>)[]> {
     if (all.length === 1) return [await this.#addOne(all[0] as AddRequest)];
     const ids = orderedIds(all.length);
-    const jobs = all.map(({ json, options }, at) => this.#prepareJob(json, options, ids[at]));
+    const jobs = all.map(({ json, options }, at) => prepareJob(this.#store, this.#draft(json, options, ids[at])));
     return await addBatched(this.#store, this.#keys, jobs);
   }
 
@@ -379,29 +425,11 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
   }
 
-  #prepareJob(json: string, settings: JobSettings, fallbackId?: string): PreparedJob {
-    const { id: given, delayMs = 0, priority = 0, group, attempts, timeoutMs } = settings;
-    const store = this.#store;
-    const id = given ?? fallbackId ?? crypto.randomUUID();
-    const token = given === undefined ? undefined : newToken(store);
+  #draft(json: string, settings: JobSettings, fallbackId?: string): Draft {
+    return draftOf(this.#keys, json, { ...settings, ...this.#limitsOf(settings) }, fallbackId);
+  }
 
-    const job = {
-      failures: 0,
-      addedAt: store.clock.dateMs(),
-      priority: priority || undefined,
-      group,
-      attempts: attempts ?? this.#jobDefaults.attempts,
-      timeoutMs: timeoutMs ?? this.#jobDefaults.timeoutMs,
-      token,
-      randomId: given === undefined || undefined,
-    };
-
-    const keys = this.#keys;
-    return {
-      id,
-      token,
-      priority,
-      success: [...enqueueOperations(store, keys, id, json, job), ...delayOperations(store, keys, id, delayMs)],
-    };
+  #limitsOf({ attempts, timeoutMs }: JobSettings): JobSettings {
+    return { attempts: attempts ?? this.#jobDefaults.attempts, timeoutMs: timeoutMs ?? this.#jobDefaults.timeoutMs };
   }
 }

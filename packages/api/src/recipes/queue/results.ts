@@ -15,13 +15,7 @@ import { startDeadline } from '../deadline.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
 import { jobOf, type QueuedJob } from './inspection.js';
 import { waitForJobEnd } from './job-end-watcher.js';
-import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
-
-/**
- * Maximum bytes of a record. A request of the default size then has room for the job's other keys, and for its
- * completion.
- */
-const BYTES_MAX = 1024 * 1024;
+import { type QueueKeys, RESULT_BYTES_MAX, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
 /**
  * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept
@@ -33,13 +27,13 @@ export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): U
     octets(textOfJob(valueJson, { ...job, token: undefined, error: undefined, stack: undefined, doneAt, ...ending }));
   const fitting = (ending: Pick<StoredJob, 'result' | 'error'>): Uint8Array => {
     const whole = encoded(value, ending);
-    return whole.length <= BYTES_MAX ? whole : encoded('null', ending);
+    return whole.length <= RESULT_BYTES_MAX ? whole : encoded('null', ending);
   };
 
   try {
     const record = fitting(result === undefined ? {} : { result: jsonOf('the result', result) });
-    if (record.length <= BYTES_MAX) return record;
-    return fitting({ error: `the result is too large to be kept; allowed: ${BYTES_MAX} bytes` });
+    if (record.length <= RESULT_BYTES_MAX) return record;
+    return fitting({ error: `the result is too large to be kept; allowed: ${RESULT_BYTES_MAX} bytes` });
   } catch (error) {
     return fitting({ error: messageOf(error) });
   }

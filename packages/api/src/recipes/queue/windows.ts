@@ -6,7 +6,7 @@ import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type JobState, KEY_KIND_BY_STATE } from './inspection.js';
-import type { QueueKeys } from './keys.js';
+import { type QueueKeys, REPEAT_IDS } from './keys.js';
 
 export interface WindowOptions extends CallOptions {
   readonly state: JobState;
@@ -38,7 +38,7 @@ export async function windowOf(store: BasicStore, keys: QueueKeys, options: Wind
     const end = more ? jobs.at(-1)?.id : undefined;
     // A key that is not UTF-8 is no job, and its text may sort before it. The same window must not follow for ever.
     const isPast = end !== undefined && Buffer.compare(Buffer.from(end), Buffer.from(after ?? '')) > 0;
-    return { jobs, next: isPast ? end : undefined };
+    return { jobs: jobs.filter(({ id }) => !id.startsWith(REPEAT_IDS)), next: isPast ? end : undefined };
   };
 
   const { jobs, next } = await read(state);

@@ -13,7 +13,7 @@ import { startDeadline } from '../deadline.js';
 import { messageWithCauses, stackWithCauses } from '../error-text.js';
 import { warn } from '../retry.js';
 import { Attempt, type WorkerContext } from './attempt.js';
-import { type ChosenJob, type Claim, Claims, type DoneJob } from './claims.js';
+import { type ChosenJob, type Claim, Claims, type DoneJob, type NextJobCallbacks } from './claims.js';
 import { CompletionBatcher, type NextClaimResult } from './completion-batcher.js';
 import { CrashingJobs } from './crashing-jobs.js';
 import { Isolation, type IsolationWorker } from './isolation.js';
@@ -21,6 +21,7 @@ import { jobIn, type RunMode } from './keys.js';
 import { Offers, type OffersDependencies } from './offers.js';
 import { type JobHandler, type QueueSettings, WORK_CHECKS, type WorkOptions } from './options.js';
 import { OwnClaims } from './own-claims.js';
+import { advanceRepeat } from './repeats.js';
 import { WorkerLease } from './worker-lease.js';
 
 const NOT_A_JOB =
@@ -330,7 +331,8 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       if (!this.#parked.has(claim) && this.#parked.size < this.parallel) park();
       return true;
     };
-    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won), waitsForRoom });
+    const callbacks: NextJobCallbacks = { choose, onClaimed: (won) => (taken = won), waitsForRoom };
+    claims.slots.set(claim, callbacks);
 
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the
@@ -338,7 +340,10 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
       this.#attempts.delete(claim.id);
       const chosen = choose(true);
       if (chosen !== undefined) taken = await this.#completions.add({ ...done, next: chosen });
-      if (taken === 'apart') await claims.finish(done);
+      if (taken !== 'apart') return;
+      // The next job is chosen already, but the result of a part may still have to wait for room.
+      claims.slots.set(claim, { ...callbacks, choose: () => undefined });
+      await claims.finish(done);
     });
 
     claims.slots.delete(claim);
@@ -371,12 +376,13 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
 
   /** Runs a claimed job, and calls `finish` if it is done. */
   async #attempt(claim: Claim, finish: (done: DoneJob) => Promise<void>): Promise<void> {
-    const { claims } = this.#context;
+    const { store, queue, claims } = this.#context;
     const { id } = claim;
     const job = jobIn(claim.stored);
     try {
       if (job === undefined) this.#skip(claim, NOT_A_JOB);
       if (job === undefined || this.#controller.signal.aborted) return await claims.release(claim);
+      if (job.repeat !== undefined) return await advanceRepeat(store, queue.keys, claims, claim);
 
       const attempt = new Attempt(this.#context, claim, job, finish);
       this.#attempts.set(id, attempt);

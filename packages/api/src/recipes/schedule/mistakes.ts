@@ -43,6 +43,11 @@ function mistakeOf(
       "give each function its own name, or abort the earlier call's signal first"
     );
   }
+  return mistakeInTimes(pattern, timeZone);
+}
+
+/** Returns the rest of a sentence about a schedule or a repeat, if its pattern or its zone is a known mistake. */
+export function mistakeInTimes(pattern: string, timeZone: string): string | undefined {
   if (endsWithYear(pattern)) {
     return (
       'has "?" as its hour or month, but a pattern of six fields begins with the second and, unlike in AWS, has no year: ' +

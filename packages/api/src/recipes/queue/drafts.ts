@@ -1,0 +1,152 @@
+/** Turns the arguments of add() into the operations that write a job, with all its parts and theirs. */
+import { describeValue } from '../../arguments/values.js';
+import { invalid, StoreError } from '../../common/errors.js';
+import type { Condition, Operation } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { refusal } from '../../store/refused-keys.js';
+import { enqueueOperations, newToken, type PreparedJob, unusedIdConditions } from './adding.js';
+import { delayOperations } from './claims.js';
+import { PARTS_MAX, type PartLink, type QueueKeys } from './keys.js';
+import type { JobSettings } from './options.js';
+import { addPartOperation, nested, waitOperation } from './parts.js';
+import { QueueReader } from './reader.js';
+
+/** Number of parts whose ids one nested transaction checks. */
+const CHECKED_TOGETHER = 8;
+const ID_TAKEN = "a part's id is taken, so nothing was written";
+
+/** A job that has not been written yet. */
+export interface Draft {
+  readonly keys: QueueKeys;
+  readonly id: string;
+  readonly json: string;
+  readonly settings: JobSettings;
+  readonly parts: readonly Draft[] | undefined;
+  /** Number of its parts, including theirs. */
+  readonly size: number;
+  /** The key of the job with which this part has been added. */
+  addedWith?: string;
+}
+
+/** A process may hold several copies of the library, so an operation of prepare() carries its draft itself. */
+const DRAFT = Symbol.for('quorate.draft');
+
+export function draftOf(keys: QueueKeys, json: string, settings: JobSettings, fallbackId?: string): Draft {
+  const id = settings.id ?? fallbackId ?? crypto.randomUUID();
+  const parts = settings.parts?.map((operation, index) => {
+    const part = (operation as { readonly [DRAFT]?: Draft } | undefined)?.[DRAFT];
+    if (part === undefined) throw invalid(`parts[${index}] must be the result of \`await queue.prepare(value)\``);
+    if (part.addedWith !== undefined && part.addedWith !== keys.of('jobs', id)) throw usedTwice(part);
+    return part;
+  });
+
+  const size = parts?.reduce((sum, part) => sum + 1 + part.size, 0) ?? 0;
+  if (size > PARTS_MAX) {
+    throw invalid(`the job has ${size} parts, including theirs; allowed: ${PARTS_MAX}. Let each part do more work`);
+  }
+  return { keys, id, json, settings, parts, size };
+}
+
+function usedTwice({ keys, id }: Draft): StoreError {
+  return invalid(
+    `the job ${describeValue(id)} of ${keys.name} is used as a part twice; call prepare() for each use, with another id`,
+  );
+}
+
+/** Returns the operation of prepare(). */
+export function operationOf(store: BasicStore, draft: Draft): Operation {
+  const build = (): Operation['requestTxn'] =>
+    op.txn(unusedIdConditions(draft.keys, draft.id), prepareJob(store, draft).success).requestTxn;
+  // Each link of a chain would otherwise build the operations of all earlier links, although only the last is sent.
+  let built = draft.size === 0 ? build() : undefined;
+  const operation = {
+    get requestTxn() {
+      return (built ??= build());
+    },
+  };
+  return Object.defineProperty(operation, DRAFT, { value: draft });
+}
+
+export function prepareJob(store: BasicStore, draft: Draft): PreparedJob {
+  // The parts come first, so that they are before their parent if they share its group.
+  const parts = draft.size === 0 ? [] : [op.txn([], nested(partOperations(store, draft)))];
+  const job = prepareOne(store, draft, undefined);
+  return parts.length === 0 ? job : { ...job, success: [...job.success, ...parts] };
+}
+
+function prepareOne(store: BasicStore, draft: Draft, parent: PartLink | undefined): PreparedJob {
+  const { keys, id, json, parts } = draft;
+  const { id: given, delayMs = 0, priority = 0, group, attempts, timeoutMs } = draft.settings;
+  const token = given === undefined ? undefined : newToken(store);
+  const job = {
+    failures: 0,
+    addedAt: store.clock.dateMs(),
+    priority: priority || undefined,
+    group,
+    attempts,
+    timeoutMs,
+    token,
+    randomId: given === undefined || undefined,
+    parts: parts?.length || undefined,
+    parent,
+  };
+
+  // A parent with a delay of its own begins to wait for its parts when that delay has ended.
+  const delay = delayMs === 0 && job.parts ? [waitOperation(keys, id)] : delayOperations(store, keys, id, delayMs);
+  return { id, token, priority, success: [...enqueueOperations(store, keys, id, json, job), ...delay] };
+}
+
+/** Lists the parts of a job and theirs, each before its parent. */
+function linkedPartsOf({ keys, id, parts = [] }: Draft, found: [Draft, PartLink][] = []): readonly [Draft, PartLink][] {
+  for (const [index, part] of parts.entries()) {
+    linkedPartsOf(part, found);
+    found.push([part, { queue: keys.name, id, index, count: parts.length }]);
+  }
+  return found;
+}
+
+function partOperations(store: BasicStore, root: Draft): readonly Operation[] {
+  const linked = linkedPartsOf(root);
+  const seen = new Set([root.keys.of('jobs', root.id)]);
+  for (const [part] of linked) {
+    if (seen.size === seen.add(part.keys.of('jobs', part.id)).size) throw usedTwice(part);
+  }
+
+  // A false condition would only skip some parts. The refusal makes the caller's whole transaction fail instead.
+  const refused = [refusal(root.keys.of('jobs', root.id), ID_TAKEN)];
+  return Array.from({ length: Math.ceil(linked.length / CHECKED_TOGETHER) }, (_, at) => {
+    const some = linked.slice(at * CHECKED_TOGETHER, (at + 1) * CHECKED_TOGETHER);
+    const writes = some.flatMap(([part, link]) => [
+      ...prepareOne(store, part, link).success,
+      addPartOperation(link, { id: part.id, queue: part.keys.name }),
+    ]);
+    return op.txn(
+      some.flatMap(([part]) => freeIdConditions(part)),
+      writes,
+      refused,
+    );
+  });
+}
+
+function freeIdConditions({ keys, id, settings }: Draft): readonly Condition[] {
+  return settings.id === undefined ? [when.absent(keys.of('jobs', id))] : unusedIdConditions(keys, id);
+}
+
+/** Notes that a job has been added, so that no other job can use its parts. */
+export function markAdded({ keys, id, parts = [] }: Draft): void {
+  for (const part of parts) part.addedWith = keys.of('jobs', id);
+}
+
+/** Replaces the store's refusal of a part's id with an error that names the id. Returns any other error as it is. */
+export async function withTakenId(store: BasicStore, error: unknown, drafts: readonly Draft[]): Promise<unknown> {
+  if (!(error instanceof StoreError) || error.code !== 'future-revision') return error;
+  const parts = drafts.flatMap((draft) => linkedPartsOf(draft).map(([part]) => part));
+  const kinds = ['jobs', 'failed', 'done'] as const;
+  const names = parts.flatMap(({ keys, id }) => kinds.map((kind) => keys.of(kind, id)));
+  const found = await new QueueReader(store, (drafts[0] as Draft).keys, () => ({})).get(names).catch(() => []);
+
+  const taken = parts[Math.floor(found.findIndex((key) => key !== undefined) / kinds.length)];
+  const which = taken && `: ${taken.keys.name} has, or has just finished, a job with the id ${describeValue(taken.id)}`;
+  return new StoreError('invalid-argument', error.outcome, `${ID_TAKEN}${which ?? ''}`, { cause: error });
+}

@@ -1,0 +1,182 @@
+/**
+ * Repeats: schedules that are stored as data. A repeat is one job that is never done, with the id `~repeat/<id>`. Its
+ * record holds the plan, and its delay ends at the next planned time.
+ *
+ * The worker that claims a repeat calls no handler. In one transaction, it adds a *run*, which is an ordinary job, and
+ * delays the repeat again. That transaction needs the claim, so each planned time adds at most one run. A repeat has no
+ * limit of attempts, and counts and listings leave it out.
+ */
+import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
+import type { OptionChecks } from '../../arguments/checks.js';
+import { checks } from '../../arguments/store-checks.js';
+import { describeValue, textOf } from '../../arguments/values.js';
+import { shareDeadline } from '../../common/bounds.js';
+import { invalid } from '../../common/errors.js';
+import { withFallback } from '../../common/fallback.js';
+import { octets } from '../../common/octets.js';
+import { RECORD_BYTES_MAX } from '../../common/records.js';
+import type { KeyValue, Operation } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { firstKeyValueOf } from '../results.js';
+import { warn } from '../retry.js';
+import { mistakeInTimes } from '../schedule/mistakes.js';
+import { enqueueOperations } from './adding.js';
+import { type Claim, type Claims, delayOperations, dequeueOperations } from './claims.js';
+import {
+  jobIn,
+  type QueueKeys,
+  REPEAT_IDS,
+  type StoredJob,
+  type StoredPlan,
+  textOfJob,
+  unparsedJobIn,
+} from './keys.js';
+import { JOB_CHECKS, type JobSettings, PRIORITY_MAX } from './options.js';
+import { register } from './registry.js';
+
+type RunSettings = Pick<JobSettings, 'priority' | 'group' | 'attempts' | 'timeoutMs'>;
+
+/** The plan of a repeat. Each run gets `value`, and the options that add() also has. */
+export interface RepeatOptions<Type> extends CallOptions, RunSettings {
+  /** A cron pattern, as for `schedule()`. */
+  readonly pattern: string;
+  /** Time zone of the pattern, such as `Europe/Berlin`. Default: UTC. */
+  readonly timeZone?: string | undefined;
+  /** The value of each run. */
+  readonly value: Type;
+}
+
+/** A repeat as it is stored. Times are milliseconds since 1970. */
+export interface Repeat<Type> extends RunSettings {
+  readonly id: string;
+  readonly pattern: string;
+  readonly timeZone: string;
+  /** The value of each run. A schema has not checked it. */
+  readonly value: Type;
+  /** Planned time of the next run. It lies in the past while no worker can add that run. */
+  readonly nextAt: number;
+  /** Planned time of the last run that was added. */
+  readonly lastAt?: number;
+}
+
+const { priority, group, attempts, timeoutMs } = JOB_CHECKS;
+export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
+  ...CALL_OPTION_CHECKS,
+  ...{ priority, group, attempts, timeoutMs },
+  pattern: checks.text,
+  timeZone: checks.text,
+  value: (_, value) => value,
+};
+
+/** Pause in milliseconds after a worker could not add a run. */
+const RETRY_MS = 10_000;
+
+/** Only a program with repeats loads the cron library. */
+let cron: Promise<typeof import('../cron.js')> | undefined;
+const loadCron = (): NonNullable<typeof cron> => (cron ??= import('../cron.js'));
+
+/** A repeat goes before the queue's backlog, so that its run joins that backlog on time. */
+function writeOperations(store: BasicStore, keys: QueueKeys, id: string, json: string, plan: StoredPlan): Operation[] {
+  const delayMs = Math.max(0, plan.nextAt - store.clock.dateMs());
+  return [
+    ...enqueueOperations(store, keys, id, json, { failures: 0, priority: PRIORITY_MAX, repeat: plan }),
+    ...(delayMs === 0 ? [op.delete(keys.of('delays', id))] : delayOperations(store, keys, id, delayMs)),
+  ];
+}
+
+/** Stores a repeat, unless it is stored with this plan already. `json` is the value of its runs. */
+export async function setRepeat(
+  store: BasicStore,
+  keys: QueueKeys,
+  name: string,
+  json: string,
+  options: RepeatOptions<unknown>,
+): Promise<void> {
+  const { pattern, timeZone = 'UTC', priority, group, attempts, timeoutMs, signal, deadlineMs } = options;
+  const remaining = shareDeadline(store.clock, { signal, deadlineMs });
+  const mistake = mistakeInTimes(checks.text('pattern', pattern), timeZone);
+  if (mistake !== undefined) throw invalid(`the repeat ${describeValue(name)} ${mistake}`);
+  if (octets(json).length > RECORD_BYTES_MAX) {
+    throw invalid(`the value of the repeat ${describeValue(name)} is too large; allowed: ${RECORD_BYTES_MAX} bytes`);
+  }
+
+  const { firstTimeAfter } = await loadCron();
+  const [id, settings] = [REPEAT_IDS + name, { pattern, timeZone, priority, group, attempts, timeoutMs }];
+  const at = keys.of('jobs', id);
+  // A worker that is adding a run of the earlier plan loses its claim, and so adds none.
+  const claimKeys = [keys.of('claims', id), keys.marker('alone', id), keys.marker('shared', id)];
+
+  for (let found: KeyValue | undefined; ; ) {
+    const stored = found && unparsedJobIn(found.value);
+    const { nextAt: dueAt, lastAt, ...earlier } = stored?.repeat ?? {};
+    if (stored?.value === json && JSON.stringify(earlier) === JSON.stringify(settings)) break;
+
+    // A run that is due keeps its time if only the value or an option changes.
+    const keepsTimes = stored?.repeat?.pattern === pattern && stored.repeat.timeZone === timeZone;
+    const afterMs = Math.max(store.clock.dateMs(), lastAt ?? 0);
+    const nextAt = keepsTimes ? (dueAt as number) : firstTimeAfter(pattern, timeZone, afterMs);
+    const success = writeOperations(store, keys, id, json, { ...settings, nextAt, lastAt });
+    if (found !== undefined) success.push(...claimKeys.map((key) => op.delete(key)));
+
+    const write = { compare: [when.modRevision(at, '=', found?.modRevision ?? 0)], success, failure: [op.get(at)] };
+    const { result } = await withFallback(BasicStore.backendOf(store), remaining(), (bounds) =>
+      BasicStore.writesOf(store).run(write, bounds),
+    );
+    if (result.succeeded) break;
+    found = firstKeyValueOf(result.results[0]);
+  }
+  await register(store, keys.name, remaining());
+}
+
+/** Adds the run of a claimed repeat if it is due, and delays the repeat until its next time. */
+export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: Claims, claim: Claim): Promise<void> {
+  const { id } = claim;
+  const { value: json, repeat } = unparsedJobIn(claim.stored) as StoredJob & { value: string; repeat: StoredPlan };
+  const { pattern, timeZone, nextAt: plannedAt, lastAt: _lastAt, ...settings } = repeat;
+  const { timeAfter } = await loadCron();
+
+  // The store's clock ends the delay, and this worker's clock may be behind. An import may have dropped the delay.
+  const nowMs = store.clock.dateMs();
+  if (plannedAt > nowMs) return await claims.putBack(claim, delayOperations(store, keys, id, plannedAt - nowMs));
+
+  const later = delayOperations(store, keys, id, RETRY_MS);
+  const nextAt = timeAfter(pattern, timeZone, nowMs);
+  if (typeof nextAt === 'string') {
+    warn(`a worker of ${keys.name} cannot run the repeat ${describeValue(id.slice(REPEAT_IDS.length))}`, nextAt);
+    return await claims.putBack(claim, later);
+  }
+
+  const runId = `${id.slice(REPEAT_IDS.length)}@${new Date(plannedAt).toISOString()}`;
+  const run = { ...settings, failures: 0, addedAt: nowMs, plannedAt, randomId: true } as const;
+  const isNew = [when.absent(keys.of('jobs', runId)), when.absent(keys.of('failed', runId))];
+  const advanced = {
+    failures: 0,
+    priority: PRIORITY_MAX,
+    repeat: { ...repeat, nextAt: nextAt ?? 0, lastAt: plannedAt },
+  };
+  const rest =
+    nextAt === undefined
+      ? [op.delete(keys.of('jobs', id)), ...dequeueOperations(keys, id, advanced)]
+      : [op.put(keys.of('jobs', id), textOfJob(json, advanced)), ...delayOperations(store, keys, id, nextAt - nowMs)];
+  // A full store takes no run. The repeat then tries again later, and leaves its slot to jobs that free space.
+  await claims.putBack(claim, later, [op.txn(isNew, enqueueOperations(store, keys, runId, json, run)), ...rest]);
+}
+
+/** Yields the repeats of a queue in the order of their ids, from the first one after the id `after`. */
+export async function* repeatsOf<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  call: CallOptions,
+  after?: string,
+  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
+): AsyncGenerator<Repeat<Type>, void, undefined> {
+  const prefix = keys.of('jobs', REPEAT_IDS);
+  // The digit 0 follows the slash that ends the prefix.
+  const range = { from: `${prefix}${after ?? ''}\0`, to: `${prefix.slice(0, -1)}0` };
+  for await (const { key, value } of store.kv.scan({ ...range, ...call })) {
+    const job = parse(value);
+    if (job?.repeat === undefined) continue;
+    yield { id: textOf(key).slice(prefix.length), value: job.value, ...job.repeat } as Repeat<Type>;
+  }
+}

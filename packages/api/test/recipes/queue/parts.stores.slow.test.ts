@@ -1,0 +1,64 @@
+/** Tests parts and repeats at every kind of store, whose limits and leases differ. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
+import { type Opened, STORES } from '../../stores.js';
+import { keysLeft, prepareAll } from './parts.js';
+
+for (const kind of STORES) {
+  describe(kind.name, { skip: kind.skip }, () => {
+    let opened: Opened;
+    before(async () => void (opened = await kind.open()));
+    after(() => opened.close());
+
+    test('a tree of 1,000 parts is added in one write, and its root gets all results', async () => {
+      const [pages, books] = [opened.store.queue<number>('app/pages'), opened.store.queue<number>('app/books')];
+      const chapter = await books.prepare(0, { parts: await prepareAll(pages, 10) });
+      await books.add(0, { id: 'book', parts: [chapter, ...(await prepareAll(pages, 1_000))] });
+      const { keyValues } = await opened.store.kv.range({ prefix: 'app/pages/jobs/', keysOnly: true });
+      assert.deepEqual([keyValues.length, new Set(keyValues.map(({ modRevision }) => modRevision)).size], [1_010, 1]);
+
+      const sums: number[] = [];
+      void opened.other.queue('app/pages').work(({ value }) => value, { parallel: 16 });
+      void opened.other.queue('app/books').work<number>(({ parts }) => {
+        sums.push(parts.reduce((sum, { result = NaN }) => sum + result, 0));
+        return sums.at(-1);
+      });
+      await waitUntil(async () => (await books.get('book')) === undefined, 'the root is done');
+      assert.deepEqual([sums, await keysLeft(opened.store, 'app/books', 'app/pages')], [[45, 45 + 499_500], []]);
+    });
+
+    test('a failed job keeps its parts for a retry, and a taken id writes nothing', async () => {
+      const queue = opened.store.queue<number>('app/kept', { attempts: 1, keepFailedMs: 600_000 });
+      await queue.add(-1, { id: 'root', parts: await prepareAll(queue, 200) });
+      const seen: number[] = [];
+      void queue.work(({ value, parts }) => assert.ok(value >= 0 || seen.push(parts.length) > 1), {
+        parallel: 8,
+        onFailure() {},
+      });
+      await waitUntil(async () => (await queue.failed()).length === 1, 'the root has failed');
+
+      const parts = [await queue.prepare(0), await queue.prepare(0, { id: 'root' })];
+      await assert.rejects(queue.add(0, { parts }), { kind: 'invalid', message: /id is taken.*'root'/ });
+      assert.equal(await queue.retry('root'), true);
+      await waitUntil(async () => (await keysLeft(opened.store, 'app/kept')).length === 0, 'no key is left');
+      assert.deepEqual(seen, [200, 200]);
+    });
+
+    test('a repeat adds a job for each planned time until it is removed', async () => {
+      const queue = opened.store.queue('app/ticks');
+      await queue.repeat('tick', { pattern: '* * * * * *', value: 0 });
+      const planned: (number | undefined)[] = [];
+      void opened.other.queue('app/ticks').work(({ plannedAt }) => planned.push(plannedAt));
+      if (kind.isVirtual)
+        await (opened.store.clock as unknown as { advance(ms: number): Promise<void> }).advance(2_000);
+      await waitUntil(() => planned.length >= 2, 'two runs');
+      assert.equal(await queue.removeRepeat('tick'), true);
+      await waitUntil(async () => (await keysLeft(opened.store, 'app/ticks')).length === 0, 'no key is left');
+      assert.ok(
+        planned.every((at = NaN, index) => at % 1_000 === 0 && at > (planned[index - 1] ?? 0)),
+        planned.join(),
+      );
+    });
+  });
+}
