@@ -114,6 +114,13 @@ async function* batchesOf(
   yield batch;
 }
 
+export async function removeRepeat(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
+  if (!(await withStore(io, options, (store) => store.queue(name).removeRepeat(id)))) {
+    throw new CliFailure(EXIT.notFound, printable(`queue ${name} has no repeat with ID ${id}`));
+  }
+  print(io, options, { removed: id }, `removed the repeat ${printable(id)}\n`);
+}
+
 export async function changeQueue(
   io: CliIo,
   change: keyof typeof QUEUE_CHANGES,

@@ -55,12 +55,16 @@ function addReports(queue: Command, io: CliIo): void {
     '(set -C; quorate queue jobs mail --limit 0 --json > mail.jsonl)',
   );
 
-  clientCommand(queue, 'get', 'Show the details of a job.')
+  clientCommand(queue, 'get', 'Show the details of a job, and the state of each of its parts.')
     .argument('<queue>')
     .argument('<id>')
     .action(async (name: string, id: string, options: ClientFlags) =>
       (await import('./reports.js')).get(io, name, id, options),
     );
+
+  clientCommand(queue, 'repeats', 'List the repeats of a queue, which add a job at each time of a cron pattern.')
+    .argument('<queue>')
+    .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).repeats(io, name, options));
 }
 
 function addJobChanges(queue: Command, io: CliIo): void {
@@ -107,7 +111,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
 
   const remove = jobCommand(
     'remove',
-    'Delete jobs.',
+    'Delete jobs, and their pending parts.',
     new Option('--all <state>', 'delete all jobs in this state').choices(STATES),
   );
   addExamples(
@@ -116,13 +120,20 @@ function addJobChanges(queue: Command, io: CliIo): void {
     'quorate queue remove mail --all failed',
     'quorate queue remove webhooks --all waiting --group shop-7',
   );
+
+  clientCommand(queue, 'remove-repeat', 'Delete a repeat. The jobs that it has added stay.')
+    .argument('<queue>')
+    .argument('<id>')
+    .action(async (name: string, id: string, options: ClientFlags) =>
+      (await import('./changes.js')).removeRepeat(io, name, id, options),
+    );
 }
 
 function addQueueChanges(queue: Command, io: CliIo): void {
   const descriptions = [
     ['pause', 'Pause a queue so that workers start no new jobs. Running jobs continue.'],
     ['resume', 'Resume a paused queue.'],
-    ['destroy', 'Delete a queue and all of its jobs.'],
+    ['destroy', 'Delete a queue, with all of its jobs and repeats.'],
   ] as const;
   for (const [change, description] of descriptions) {
     clientCommand(queue, change, description)

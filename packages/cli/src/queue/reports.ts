@@ -1,6 +1,6 @@
 /**
- * `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control
- * characters.
+ * `quorate queue list`, `show`, `jobs`, `get` and `repeats`. All stored text goes through table(), which escapes
+ * control characters.
  */
 
 import { isAgeSampled } from '@quorate/api/internal';
@@ -76,8 +76,8 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
         break;
       }
       count += 1;
-      if (json === true) io.out(`${JSON.stringify(printableJob(job))}\n`);
-      else rows.push(jobRow(printableJob(job)));
+      if (json === true) io.out(`${JSON.stringify(withPrintableJson(job))}\n`);
+      else rows.push(jobRow(withPrintableJson(job)));
     }
 
     if (json !== true) io.out(count === 0 ? 'no jobs\n' : tableWithOptionalColumns(head, ['GROUP', 'RESULT'], rows));
@@ -85,12 +85,16 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
 }
 
 export async function get(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
-  const found = await withStore(io, options, (store) => store.queue(name).get(id));
-  const job = found && printableJob(found);
+  const [found, parts] = await withStore(io, options, async (store) => {
+    const queued = await store.queue(name).get(id);
+    return [queued, queued?.parts === undefined ? [] : await store.queue(name).parts(id)] as const;
+  });
+  const job = found && withPrintableJson(found);
   if (job === undefined) {
     throw new CliFailure(EXIT.notFound, `queue ${printable(name)} has no job with ID ${printable(id)}`);
   }
 
+  const pending = parts.filter(({ state }) => state === 'pending').length;
   const fields = {
     id: job.id,
     state: job.state,
@@ -98,6 +102,9 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
     group: job.group,
     failures: job.attempts === undefined ? job.failures : `${job.failures} of ${job.attempts}`,
     added: job.addedAt && formatUtcTime(job.addedAt),
+    planned: job.plannedAt && formatUtcTime(job.plannedAt),
+    'part of': job.parent && `${job.parent.id} in ${job.parent.queue}`,
+    'waits for': pending === 0 ? undefined : `${pending} of ${pluralize(parts.length, 'part')}`,
     due: job.dueAt && formatUtcTime(job.dueAt),
     worker: job.process,
     failed: job.failedAt && formatUtcTime(job.failedAt),
@@ -111,7 +118,31 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
     value === undefined ? [] : [[field, String(value)]],
   );
   const stackRows = job.stack?.split('\n').map((line, at) => [at === 0 ? 'stack' : '', line]) ?? [];
-  print(io, options, job, table([...rows, ...stackRows]));
+  const partStates = parts.map(withPrintableJson);
+  const partRows = partStates.map((part) => [
+    part.id,
+    part.queue,
+    part.state,
+    ...cellsOf(JSON.stringify(part.result), part.error),
+  ]);
+  const partTable =
+    parts.length === 0
+      ? ''
+      : `\n${tableWithOptionalColumns(['PART', 'QUEUE', 'STATE'], ['RESULT', 'ERROR'], partRows)}`;
+  print(io, options, parts.length === 0 ? job : { ...job, partStates }, table([...rows, ...stackRows]) + partTable);
+}
+
+export async function repeats(io: CliIo, name: string, options: ClientFlags): Promise<void> {
+  const found = await withStore(io, options, async (store) => {
+    await requireQueue(store, name);
+    return (await store.queue(name).repeats()).map(withPrintableJson);
+  });
+  const rows = found.map(({ id, pattern, timeZone, nextAt, lastAt, value }) => [
+    ...[id, pattern, timeZone, formatUtcTime(nextAt), formatUtcTime(lastAt)],
+    ...cellsOf(JSON.stringify(value)),
+  ]);
+  const head = ['ID', 'PATTERN', 'TIME ZONE', 'NEXT', 'LAST', 'VALUE'];
+  print(io, options, found, rows.length === 0 ? 'no repeats\n' : tableWithOptionalColumns(head, [], rows));
 }
 
 /** Returns a queue's counts, and fails for a name that nothing uses, which is most likely misspelt. */
@@ -134,7 +165,7 @@ async function queueMayExist(store: ClientStore, name: string): Promise<boolean>
  * Replaces values that JSON.parse() accepted but that are nested too deeply for JSON.stringify(), so that one such job
  * cannot abort a listing.
  */
-function printableJob(job: QueuedJob<unknown>): QueuedJob<unknown> {
+function withPrintableJson<Job extends { readonly value?: unknown; readonly result?: unknown }>(job: Job): Job {
   const [value, result] = [job.value, job.result].map((one) => {
     try {
       JSON.stringify([[[one]]]);
@@ -196,9 +227,21 @@ function workerRow(worker: QueueWorker): Row {
   ];
 }
 
-function jobRow({ id, state, addedAt, priority, failures, value, error = '', group, result }: QueuedJob<unknown>): Row {
-  const texts = [JSON.stringify(value), error, group, JSON.stringify(result)].map((text) =>
+function jobRow(job: QueuedJob<unknown>): Row {
+  const { id, state, waitsForParts, addedAt, priority, failures, value, error = '', group, result } = job;
+  const texts = cellsOf(JSON.stringify(value), error, group, JSON.stringify(result));
+  return [
+    id,
+    waitsForParts ? 'awaits parts' : state,
+    formatUtcTime(addedAt),
+    String(priority),
+    String(failures),
+    ...texts,
+  ];
+}
+
+function cellsOf(...texts: Row): Row {
+  return texts.map((text) =>
     text !== undefined && text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
   );
-  return [id, state, formatUtcTime(addedAt), String(priority), String(failures), ...texts];
 }

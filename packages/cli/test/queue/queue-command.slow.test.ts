@@ -114,3 +114,31 @@ test('precision loss is reported for a JSON number only if parsing changes its v
   const kept = '[0,-0.0,1.50,1E3,1e21,9007199254740992,0.10000000000000001,"\\"1234567890123456789"]';
   assert.equal(findLossyNumber(kept), undefined);
 });
+
+testModes("the queue commands show a job's parts, and list and remove repeats", async (t, mode) => {
+  const { address } = await mode.runEtcd(t);
+  const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
+  await using store = await connect(mode.clientOptions([address]));
+  const [books, pages] = [store.queue('books'), store.queue('pages')];
+  await books.add(0, {
+    id: 'book',
+    parts: [await pages.prepare(1, { id: 'p1' }), await pages.prepare(2, { id: 'p2' })],
+  });
+  await books.repeat('weekly', { pattern: '0 8 * * MON', timeZone: 'Europe/Berlin', value: { id: 7 } });
+  await pages.remove('p2');
+
+  assert.match(
+    (await run('get', 'books', 'book')).out,
+    /\nwaits for +1 of 2 parts\n.*\np1 +pages +pending\np2 +pages +removed\n$/s,
+  );
+  assert.match((await run('get', 'pages', 'p1')).out, /\npart of +book in books\n/);
+  assert.match((await run('jobs', 'books')).out, /^ID.*\nbook +awaits parts [^\n]*\n$/);
+  assert.equal((await run('remove', 'books', '--all', 'delayed')).out, 'removed 1 job\n');
+  assert.match(
+    (await run('repeats', 'books')).out,
+    /\nweekly +0 8 \* \* MON +Europe\/Berlin +20\S+Z +- +\{"id":7\}\n$/,
+  );
+  assert.equal((await run('remove-repeat', 'books', 'weekly')).out, 'removed the repeat weekly\n');
+  assert.match((await run('remove-repeat', 'books', 'weekly')).err, /has no repeat with ID weekly/);
+  assert.equal((await run('repeats', 'books')).out, 'no repeats\n');
+});
