@@ -125,12 +125,17 @@ export async function stateCountsOf(
   const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;
   const repeats = kinds.slice(0, 3).map((kind) => keys.of(kind, REPEAT_IDS));
   const prefixes = [...repeats, ...kinds.map((kind) => keys.of(kind, '')), keys.workers];
+  const reads = [...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused)];
+  // Two halves fit a server that allows as few operations as a job's claim needs.
+  const halves = [reads.slice(0, 5), reads.slice(5)].map((half) => op.txn([], half));
   const { results } = await store
     .txn()
-    .do(...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused))
+    .do(...halves)
     .commit(call);
 
-  const counts = results.map((result) => (result.kind === 'range' ? result.count : 0));
+  const counts = results
+    .flatMap((half) => (half.kind === 'txn' ? half.results : []))
+    .map((result) => (result.kind === 'range' ? result.count : 0));
   const ofRepeats = counts.splice(0, repeats.length);
   const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = counts.map(
     (count, at) => count - (ofRepeats[at] ?? 0),
