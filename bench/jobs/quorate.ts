@@ -54,6 +54,9 @@ function jobsOn(store: Store, another?: () => Promise<Store>): Jobs {
       const queue = store.queue(name);
       return Promise.resolve({
         add: () => queue.add(PAYLOAD),
+        addTree: async (length) =>
+          await queue.add(PAYLOAD, { parts: await Promise.all(Array.from({ length }, () => queue.prepare(PAYLOAD))) }),
+        repeat: (id, pattern, timeZone) => queue.repeat(id, { pattern, timeZone, value: PAYLOAD }),
         async work(parallel, handle) {
           const [own, done] = [await another?.(), new AbortController()];
           const working = (own ?? store).queue(name).work(handle, { parallel, signal: done.signal });

@@ -27,7 +27,8 @@ interface Libraries {
     Queue: new (
       name: string,
       options: object,
-    ) => Closable & Record<'add' | 'waitUntilReady', (...given: unknown[]) => Promise<unknown>>;
+    ) => Closable & Record<'add' | 'upsertJobScheduler' | 'waitUntilReady', (...given: unknown[]) => Promise<unknown>>;
+    FlowProducer: new (options: object) => Closable & { add(flow: object): Promise<unknown> };
     Worker: new (name: string, handle: () => Promise<void>, options: object) => Closable;
   };
 }
@@ -136,15 +137,19 @@ export function redisChannel(name: string, connection: object): Messaging {
 }
 
 async function bullQueue(name: string, connection: object): Promise<JobQueue> {
-  const { Queue, Worker } = library('bullmq');
+  const { FlowProducer, Queue, Worker } = library('bullmq');
   const queue = new Queue(name, { connection });
+  const flows = new FlowProducer({ connection });
+  const job = { name: 'job', queueName: name, data: PAYLOAD, opts: { removeOnComplete: true } };
   await queue.waitUntilReady();
   return {
     add: () => queue.add('job', PAYLOAD, { removeOnComplete: true }),
+    addTree: (length) => flows.add({ ...job, children: Array.from({ length }, () => job) }),
+    repeat: (id, pattern, tz) => queue.upsertJobScheduler(id, { pattern, tz }, { data: PAYLOAD }),
     work(concurrency, handle) {
       const worker = new Worker(name, () => Promise.resolve(handle()), { connection, concurrency });
       return Promise.resolve(() => worker.close());
     },
-    close: () => queue.close(),
+    close: () => flows.close().then(() => queue.close()),
   };
 }

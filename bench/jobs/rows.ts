@@ -8,6 +8,9 @@ import { median } from '../etcd/statistics.js';
 
 export interface JobQueue {
   add(): Promise<unknown>;
+  /** Adds a job that waits for `count` parts in the same queue. */
+  addTree(count: number): Promise<unknown>;
+  repeat(id: string, pattern: string, timeZone: string): Promise<unknown>;
   /** Starts a worker with its own connection. Returns the function that stops it, once its results are recorded. */
   work(parallel: number, handle: () => void): Promise<() => Promise<void>>;
   close(): Promise<void>;
@@ -43,6 +46,9 @@ export const TTL_MS = 600_000;
 export const WINDOW_MS = 60_000;
 /** Pause after a job in milliseconds, in which its worker records the result. */
 const IDLE_MS = 5;
+const TREE_PARTS = 1_000;
+const ZONES = ['Europe/Berlin', 'America/New_York', 'Asia/Tokyo'];
+let repeatCount = 0;
 
 /** Measures for about `ms`. `name` is new in each run, and begins the names of all keys. */
 type Measure = (jobs: Jobs, name: string, ms: number) => Promise<number>;
@@ -117,6 +123,27 @@ function working(parallel: number, perMs: number, workers = 1): Measure {
     });
 }
 
+/** Returns the jobs per second in trees, from add() until the root has started. */
+const workingTrees: Measure = (jobs, name, ms) =>
+  withQueue(jobs, name, async (queue) => {
+    const handlers = new EventEmitter();
+    let started = 0;
+    const stop = await startWorkers(queue, 1, 16, () => ++started % (TREE_PARTS + 1) === 0 && handlers.emit('root'));
+    const trees = await rate(1, ms, () => Promise.all([once(handlers, 'root'), queue.addTree(TREE_PARTS)]));
+    await stop();
+    return trees * (TREE_PARTS + 1);
+  });
+
+/** Each repeat has another minute of the week, so that no result of the cron library can be reused. */
+const storingRepeats: Measure = (jobs, name, ms) =>
+  withQueue(jobs, name, (queue) =>
+    rate(64, ms, () => {
+      const n = repeatCount++;
+      const pattern = `${n % 60} ${Math.floor(n / 60) % 24} * * ${Math.floor(n / 1_440) % 7}`;
+      return queue.repeat(`customer-${n}`, pattern, ZONES[Math.floor(n / 10_080) % ZONES.length] as string);
+    }),
+  );
+
 /** Gives `use` a function that publishes, and one that waits until every subscriber has all messages so far. */
 function withSubscribers(
   use: (publish: () => Promise<unknown>, delivered: () => Promise<unknown>, ms: number) => Promise<number>,
@@ -177,6 +204,8 @@ export const ROWS: Readonly<Record<string, Measure>> = {
   'work jobs, one at a time': working(1, 1),
   'work jobs, 64 at once': working(64, 5),
   'work jobs, 16 workers of 4': working(4, 5, 16),
+  'add and work a job with 1,000 parts': workingTrees,
+  'store repeats, 64 at once': storingRepeats,
   'publish to 3 subscribers, 64 at once': publishing(64),
   'publish to 3 subscribers, 1,024 at once': publishing(1024),
 };
