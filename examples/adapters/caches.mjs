@@ -6,7 +6,7 @@ import { createStorage } from 'unstorage';
 
 const store = await open({ dir: './data' });
 
-const keyv = new Keyv(new KeyvStore(store));
+const keyv = new Keyv(new KeyvStore(store, { bytesMax: 64 * 2 ** 20 }));
 await keyv.set('weather', { degrees: 21 }, 60_000);
 console.log(await keyv.get('weather')); // => { degrees: 21 }
 

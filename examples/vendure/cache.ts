@@ -5,7 +5,7 @@ import type {
 import type { AnyStore } from 'quorate/client';
 import { KeyvStore } from 'quorate/keyv';
 
-/** The longest life of an entry. Quorate evicts nothing, so every entry must expire. */
+/** The longest life of an entry. Nothing evicts a tag's keys, so they and their entries must expire. */
 const TTL_MAX_MS = 24 * 3_600_000;
 
 const tagPrefix = (tag: string) => `vendure/tags/${encodeURIComponent(tag)}/`;

@@ -27,6 +27,7 @@ export type { SubscribeOptions, Subscription } from './recipes/channel/subscribe
 export type { Schema } from './recipes/codecs.js';
 export type { Leader, LeaderOptions, LeaderWork, LeadOptions } from './recipes/election.js';
 export type { Lock, LockedWork, LockOptions } from './recipes/lock.js';
+export type { Memo, MemoOptions } from './recipes/memo.js';
 export type { AddResult } from './recipes/queue/adding.js';
 export type { Completion } from './recipes/queue/completion.js';
 export type { JobState, QueueCounts, QueuedJob } from './recipes/queue/inspection.js';

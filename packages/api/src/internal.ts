@@ -2,6 +2,7 @@
 
 export { checkStore } from './check-store.js';
 export { untilAborted } from './common/repeat.js';
+export { BoundedEntries, checkBytesMax } from './recipes/bounded-entries.js';
 export { parseParticipant } from './recipes/participant.js';
 export {
   type CopiedKey,

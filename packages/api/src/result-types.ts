@@ -29,6 +29,7 @@ export type {
   Lease,
   Leases,
   Lock,
+  Memo,
   Operation,
   OperationResult,
   Operations,

@@ -19,6 +19,7 @@ import {
   leader,
 } from './recipes/election.js';
 import { type Lock, type LockedWork, type LockOptions, lock, runWithLock } from './recipes/lock.js';
+import { Memo, type MemoOptions } from './recipes/memo.js';
 import type { QueueOptions } from './recipes/queue/options.js';
 import { Queue } from './recipes/queue/queue.js';
 import { type QueuesOptions, queues } from './recipes/queue/registry.js';
@@ -230,6 +231,23 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /** Returns the names of the schedules in which a process has taken part, in order. */
   async schedules(options?: SchedulesOptions): Promise<readonly string[]> {
     return await schedules(this, options);
+  }
+
+  /**
+   * Returns a cache of computed values that all processes share. It stays below `bytesMax` by evicting its oldest
+   * entries, whose keys begin with `prefix`. A value is stored as JSON, so a `Date` is returned as a string.
+   */
+  memo<Type = unknown>(
+    prefix: string,
+    options: MemoOptions & { readonly schema?: undefined },
+  ): Memo<JsonInput<Type>, JsonOutput<Type>>;
+  /** Returns a memo whose `schema` checks each value, and makes the value that `get()` returns. */
+  memo<Input, Output>(
+    prefix: string,
+    options: MemoOptions & { readonly schema: Schema<Input, Output> },
+  ): Memo<Input, Output>;
+  memo(prefix: string, options: MemoOptions): Memo {
+    return new Memo(this, prefix, options);
   }
 
   /**

@@ -9,6 +9,8 @@ import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { testBounds } from './bounds-contract.js';
 import { testChannels } from './channel-contract.js';
+import { testExpiries } from './expiry-contract.js';
+import { testMemos } from './memo-contract.js';
 import { type Opened, type StoreKind } from './stores.js';
 import { testTransactions } from './transact-contract.js';
 import { testValues } from './values-contract.js';
@@ -96,6 +98,8 @@ export function testContract(kind: StoreKind): void {
     testValues(() => opened);
     testChannels(kind, () => opened);
     testBounds(() => opened);
+    testExpiries(() => opened);
+    testMemos(() => opened);
 
     test('range() and scan() return the selected keys', async () => {
       for (const digit of '31542') await store.kv.put(`app/r/${digit}`, digit);

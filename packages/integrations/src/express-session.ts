@@ -29,6 +29,8 @@ export class SessionStore extends Base {
   override createSession(...given: Parameters<session.Store['createSession']>): session.Session & SessionData {
     const loaded = super.createSession(...given);
     this.#storedIds.set(loaded, loaded.id);
+    const renewable = this.#sessions.loaded.get(given[1]);
+    if (renewable !== undefined) this.#sessions.loaded.set(loaded, renewable);
     return loaded;
   }
 
@@ -36,9 +38,9 @@ export class SessionStore extends Base {
     toCallback(this.#set(id, data), callback);
   }
 
-  /** Prolongs a session. Only the cookie is replaced, because another request may have changed the rest. */
-  override touch(id: string, { cookie }: SessionData, callback?: (error?: unknown) => void): void {
-    toCallback(this.#sessions.touch(id, cookie), callback);
+  /** Prolongs a session without sending its data, which another request may have changed. */
+  override touch(id: string, data: SessionData, callback?: (error?: unknown) => void): void {
+    toCallback(this.#sessions.touch(id, data), callback);
   }
 
   override destroy(id: string, callback?: (error?: unknown) => void): void {
@@ -64,6 +66,8 @@ export class SessionStore extends Base {
   }
 
   async #set(id: string, data: SessionData): Promise<void> {
+    // The write may give the key another lease.
+    this.#sessions.loaded.delete(data);
     if (this.#storedIds.get(data) === id) return await this.#sessions.replace(id, data);
     await this.#sessions.set(id, data);
     // A request may save its new session early, and again at its end. Only the session of a request has an `id`.

@@ -25,6 +25,11 @@ export class Namespace {
     this.#legacyPrefix = name ? `/${name}::` : '/';
   }
 
+  /** Returns an entry's key below the adapter's prefix. */
+  keyOf(key: string): string {
+    return this.#currentPrefix + key;
+  }
+
   get(key: string): Promise<string | undefined> {
     const read = async (): Promise<string | undefined> => {
       const [current, legacy] = await (await this.#keys.store).kv.getMany(this.#storeKeysOf(key));

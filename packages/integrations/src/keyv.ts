@@ -1,14 +1,23 @@
 /** The entry point `quorate/keyv`. Each of Keyv's namespaces gets a folder below the prefix. */
 import type { Store, StoreError } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
+import { checks, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
+import { checkBytesMax } from '@quorate/api/internal';
+import { BoundedStore } from './bounded-store.js';
 import { Namespace } from './keyv-6.js';
 import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
   /** The beginning of every key. Default: `keyv/`. */
   readonly prefix?: string | undefined;
+  /**
+   * Most bytes that the entries below `prefix` take together, in all processes and namespaces. The oldest entries are
+   * evicted. Default: no limit.
+   */
+  readonly bytesMax?: number | undefined;
 }
+
+const OPTIONS: OptionChecks<KeyvStoreOptions> = { ...ADAPTER_CHECKS, bytesMax: checkBytesMax };
 
 interface Entry {
   readonly key: string;
@@ -37,7 +46,8 @@ export class KeyvStore {
   #afterInspection: (() => void) | undefined;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
-    this.#keys = new PrefixedStore(store, checks.optionsOf('KeyvStore', options, ADAPTER_CHECKS).prefix ?? 'keyv/');
+    const { prefix = 'keyv/', bytesMax } = checks.optionsOf('KeyvStore', options, OPTIONS);
+    this.#keys = bytesMax === undefined ? new PrefixedStore(store, prefix) : new BoundedStore(store, prefix, bytesMax);
 
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
@@ -128,7 +138,9 @@ export class KeyvStore {
   /** Returns the key space that stores an entry, and the entry's key within it. */
   #locate(key: string): readonly [PrefixedStore | Namespace, string] {
     if (!this.#isKeyv6) return [this.#keys, this.#namespacePrefixOf(key) + key];
-    return [this.#keyv6Namespace(), key];
+    const namespace = this.#keyv6Namespace();
+    // Entries with a limit have no legacy keys.
+    return this.#keys instanceof BoundedStore ? [this.#keys, namespace.keyOf(key)] : [namespace, key];
   }
 
   #keyv6Namespace(): Namespace {

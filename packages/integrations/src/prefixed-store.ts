@@ -89,17 +89,17 @@ export class PrefixedStore {
   }
 
   get(key: string): Promise<Buffer | undefined> {
-    const waiting = this.order.readAfterWrites(key, () => this.#read(key));
-    return waiting?.then((value) => (value === undefined ? value : Buffer.from(value))) ?? this.#read(key);
+    const waiting = this.order.readAfterWrites(key, () => this.read(key));
+    return waiting?.then((value) => (value === undefined ? value : Buffer.from(value))) ?? this.read(key);
   }
 
   async has(key: string): Promise<boolean> {
-    const waiting = this.order.readAfterWrites(key, () => this.#read(key));
+    const waiting = this.order.readAfterWrites(key, () => this.read(key));
     if (waiting !== undefined) return (await waiting) !== undefined;
     return (await (await this.store).kv.range({ key: this.prefix + key, countOnly: true })).count > 0;
   }
 
-  async #read(key: string): Promise<Buffer | undefined> {
+  protected async read(key: string): Promise<Buffer | undefined> {
     return (await (await this.store).kv.get(this.prefix + key))?.value;
   }
 

@@ -1,4 +1,9 @@
-/** Web sessions as JSON, one key each. A key expires with its session's cookie. */
+/**
+ * Web sessions as JSON, one key each. A key expires with its session's cookie.
+ *
+ * A request that only extends a session renews the key's lease. The stored `cookie.expires` then falls behind, so a
+ * read takes the expiry from the lease.
+ */
 import { op, type Store, when } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
 import { ADAPTER_CHECKS, type AdapterOptions, type Created, PrefixedStore, ttlOptions } from './prefixed-store.js';
@@ -16,14 +21,29 @@ export interface StoredSession {
   readonly cookie: { readonly expires?: Date | string | null | undefined };
 }
 
+/** The facts about a stored session that decide whether a renewal of its lease can replace a write. */
+interface Renewable {
+  readonly lease: bigint;
+  /** The lease's full time in seconds, if a read has asked for it. */
+  readonly grantedSeconds?: number | undefined;
+  /** The result of withoutExpiry() for the stored cookie. */
+  readonly cookie: string;
+}
+
 type Change<Session> = (stored: Session) => Session | undefined;
 
 const OPTIONS: OptionChecks<SessionStoreOptions> = { ...ADAPTER_CHECKS, ttlMs: checks.ttlMs(1) };
 const DAY_MS = 86_400_000;
+/** Milliseconds by which a lease must outlast the stored cookie to count as renewed. Leases report whole seconds. */
+const RENEWED_MS_MIN = 1_000;
 
 export class WebSessions<Session extends StoredSession> {
   readonly keys: PrefixedStore;
+  /** The sessions that get() has returned, so that touch() need not read them again. */
+  readonly loaded: WeakMap<object, Renewable> = new WeakMap();
   readonly #ttlMs: number;
+  /** The lease of each value that was read. Concurrent reads share a value. */
+  readonly #leases = new WeakMap<object, bigint>();
 
   constructor(
     store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
@@ -35,8 +55,14 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   async get(id: string): Promise<Session | null> {
-    const value = await this.keys.get(id);
-    return value === undefined ? null : this.#parse(value);
+    const read = async (): Promise<Buffer | undefined> => {
+      const found = await (await this.keys.store).kv.get(this.keys.prefix + id);
+      if (found !== undefined) this.#leases.set(found.value, found.lease);
+      return found?.value;
+    };
+    const value = await (this.keys.order.readAfterWrites(id, read) ?? read());
+    if (value === undefined) return null;
+    return await this.#restore(value.toString(), typeof value === 'string' ? undefined : this.#leases.get(value));
   }
 
   async set(id: string, session: Session): Promise<void> {
@@ -45,7 +71,7 @@ export class WebSessions<Session extends StoredSession> {
       for (;;) {
         const outcome = await this.#tryUpdate(store, id, () => session);
         if (outcome === 'declined') throw new Error('the session does not exist');
-        // Retry after a conflict: the concurrent write may be a touch(), which stores the old data again.
+        // Retry after a conflict: the other write may be a touch() with a new cookie, which stores the old data.
         if (outcome === 'written') return { created: false };
       }
     };
@@ -82,21 +108,28 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Extends a session by replacing its cookie. One attempt is enough: a request that has written the session meanwhile
-   * has also prolonged it, and a browser's parallel requests would otherwise retry against each other.
+   * Extends a session. If more of the cookie has changed than its expiry, the stored cookie is replaced. One attempt is
+   * enough: a request that has written the session meanwhile has also prolonged it, and a browser's parallel requests
+   * would otherwise retry against each other.
    */
-  async touch(id: string, cookie: Session['cookie']): Promise<void> {
-    const send = async (): Promise<boolean> =>
-      (await this.keys.write((store) => this.#tryUpdate(store, id, (stored) => ({ ...stored, cookie })))) === 'written';
+  async touch(id: string, session: Session): Promise<void> {
+    const { cookie } = session;
+    const loaded = this.loaded.get(session);
+    const extend = async (store: Store): Promise<boolean> =>
+      (loaded?.cookie === withoutExpiry(cookie) && (await this.#renew(store, loaded, session))) ||
+      (await this.#tryUpdate(store, id, (stored) => ({ ...stored, cookie }))) === 'written';
+    const send = (): Promise<boolean> => this.keys.write(extend);
     await this.keys.order.write(id, { extent: EXTENT.expiry, send });
   }
 
   async all(): Promise<Record<string, Session>> {
     const all: [string, Session][] = [];
-    for await (const [id, value] of this.keys.scan('')) {
+    await this.keys.order.settled();
+    for await (const { key, value, lease } of (await this.keys.store).kv.scan({ prefix: this.keys.prefix })) {
       try {
-        all.push([id, this.#parse(value)]);
-      } catch {
+        all.push([key.toString().slice(this.keys.prefix.length), await this.#restore(value.toString(), lease)]);
+      } catch (error) {
+        if (!(error instanceof SyntaxError)) throw error;
         // The key is not named, because a session's id is a secret.
         warn(new Error(`a key under ${this.keys.prefix} does not contain JSON and was omitted from the list`));
       }
@@ -109,23 +142,67 @@ export class WebSessions<Session extends StoredSession> {
     return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
   }
 
-  async #tryUpdate({ kv }: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
+  /** Parses a session, and gives its cookie the expiry of the latest renewal. */
+  async #restore(json: string, lease: bigint = 0n): Promise<Session> {
+    const session = JSON.parse(json) as Session;
+    const cookie = (session as Partial<StoredSession> | null)?.cookie;
+    if (lease === 0n || !cookie) return session;
+
+    const time = cookie.expires ? await (await this.keys.store).leases.timeToLive(lease) : undefined;
+    this.loaded.set(session, { lease, grantedSeconds: time?.grantedSeconds, cookie: withoutExpiry(cookie) });
+    const leftMs = time && 1_000 * Math.min(time.remainingSeconds + 1, time.grantedSeconds);
+    if (leftMs && leftMs > this.#ttlMsOf(session) + RENEWED_MS_MIN) {
+      Object.assign(cookie, { expires: new Date(Date.now() + leftMs).toISOString() });
+    }
+    return session;
+  }
+
+  /**
+   * Renews a lease if its full time is what the session needs, and resolves with whether it did. A renewal creates no
+   * key, so it cannot undo a logout.
+   */
+  async #renew(
+    { leases }: Store,
+    { lease, grantedSeconds }: Omit<Renewable, 'cookie'>,
+    next: Session,
+  ): Promise<boolean> {
+    if (lease === 0n) return false;
+    const seconds = grantedSeconds ?? (await leases.timeToLive(lease)).grantedSeconds;
+    return seconds === Math.ceil(this.#ttlMsOf(next) / 1_000) && (await leases.keepAliveOnce(lease)) > 0;
+  }
+
+  async #tryUpdate(store: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
+    const { kv } = store;
     const key = this.keys.prefix + id;
     const found = await kv.get(key);
-    const next = found && change(this.#parse(found.value));
-    if (found === undefined || next === undefined) return 'declined';
+    const stored = found && (JSON.parse(found.value.toString()) as Session);
+    const next = stored && change(stored);
+    if (found === undefined || !stored || next === undefined) return 'declined';
+    if (differsOnlyInExpiry(stored, next) && (await this.#renew(store, found, next))) return 'written';
+
     const options = ttlOptions(Math.max(1, this.#ttlMsOf(next)));
     const { succeeded } = await kv.compareAndSet(key, found.modRevision, JSON.stringify(next), options);
     return succeeded ? 'written' : 'overtaken';
   }
 
-  #parse(value: Buffer): Session {
-    return JSON.parse(value.toString()) as Session;
-  }
-
   #ttlMsOf({ cookie }: Session): number {
     return cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
   }
+}
+
+/** Returns a cookie's JSON without the fields that every request changes. @fastify/session has the second. */
+function withoutExpiry(cookie: unknown): string {
+  return JSON.stringify(cookie, (name, value: unknown) =>
+    name === 'expires' || name === 'originalExpires' ? undefined : value,
+  );
+}
+
+function differsOnlyInExpiry(stored: StoredSession, next: StoredSession): boolean {
+  // The round trip applies a session's own toJSON(), as the write would.
+  const [before, after] = [stored, JSON.parse(JSON.stringify(next)) as StoredSession].map((session) =>
+    JSON.stringify({ ...session, cookie: withoutExpiry(session.cookie) }),
+  );
+  return before === after;
 }
 
 /**

@@ -25,8 +25,12 @@ test('saving, extending and destroying a session each succeed even if the first 
   const sessions = new SessionStore(store);
   await promisify(sessions.set.bind(sessions))('a', SESSION);
   assert.equal((await store.kv.get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
-  t.mock.method(store.kv, 'compareAndSet', lose, { times: 1 });
+  await store.clock.advance(3_600_000);
+  t.mock.method(store.leases, 'keepAliveOnce', lose, { times: 1 });
   await promisify(sessions.touch.bind(sessions))('a', SESSION);
+  assert.ok(((await store.kv.ttl('sessions/a')) ?? 0) >= 86_400_000);
+  t.mock.method(store.kv, 'compareAndSet', lose, { times: 1 });
+  await promisify(sessions.touch.bind(sessions))('a', { cookie: { originalMaxAge: 5 } });
   assert.equal((await store.kv.get('sessions/a'))?.version, 3);
   await promisify(sessions.destroy.bind(sessions))('a');
   assert.equal(await store.kv.get('sessions/a'), undefined);
@@ -54,7 +58,7 @@ test('a retried write is stored even if another process extends the session mean
   const overtaken: typeof get = async (key) => {
     const found = await get(key);
     const other = new SessionStore(store);
-    await promisify(other.touch.bind(other))('a', SESSION);
+    await promisify(other.touch.bind(other))('a', { cookie: { originalMaxAge: 5 } });
     return found;
   };
   t.mock.method(store.kv, 'put', lose, { times: 1 });

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import fastifyCookie from '@fastify/cookie';
 import fastifySession from '@fastify/session';
-import type { SessionData } from 'express-session';
+import session, { type SessionData } from 'express-session';
 import fastify from 'fastify';
 import { SessionStore } from '../src/express-session.js';
 import { SessionStore as FastifySessionStore } from '../src/fastify-session.js';
@@ -142,4 +142,66 @@ test('all() returns the stored sessions and warns about keys that contain invali
   await sessions.set('far', sessionOf('ada', Date.UTC(9999, 0) - Date.now()));
   await store.kv.put('sessions/bad', '{');
   assert.deepEqual([Object.keys((await sessions.all()) ?? {}), warn.mock.callCount()], [['far'], 1]);
+});
+
+testAtBoth('touch() writes nothing unless the cookie has changed, and revives no session', async (store) => {
+  const adapter = new SessionStore(store);
+  const sessions = promised(adapter);
+  await sessions.set('a', sessionOf('ada', HOUR_MS));
+  const loaded = (await promisify(adapter.load.bind(adapter))('a')) as SessionData;
+  const versionOf = async () => (await store.kv.get('sessions/a'))?.version;
+
+  await sessions.touch('a', sessionOf('ada', HOUR_MS));
+  assert.equal(await versionOf(), 1);
+  await sessions.touch('a', sessionOf('ada', 2 * HOUR_MS));
+  assert.deepEqual([await versionOf(), ((await store.kv.ttl('sessions/a')) ?? 0) > HOUR_MS], [2, true]);
+
+  await sessions.destroy('a');
+  await sessions.touch('a', loaded);
+  assert.equal(await versionOf(), undefined);
+});
+
+test('a session that is only touched outlives its stored cookie, and can still be saved', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  t.mock.timers.enable({ apis: ['Date'] });
+  const adapter = new SessionStore(store);
+  const sessions = promised(adapter);
+  const load = async () => (await promisify(adapter.load.bind(adapter))('a')) as SessionData & { touch(): void };
+  await sessions.set('a', { ...sessionOf('ada'), cookie: Object.assign(new session.Cookie(), { maxAge: HOUR_MS }) });
+  const { mock } = t.mock.method(store.kv, 'get');
+
+  for (const _ of [1, 2, 3]) {
+    t.mock.timers.tick(0.75 * HOUR_MS);
+    await store.clock.advance(0.75 * HOUR_MS);
+    const loaded = await load();
+    assert.equal(Math.round((loaded.cookie.maxAge ?? 0) / 60_000), 15);
+    loaded.touch();
+    await sessions.touch('a', loaded);
+  }
+  assert.deepEqual([mock.callCount(), (await store.kv.get('sessions/a'))?.version], [3, 1]);
+
+  await sessions.set('a', await load());
+  assert.equal(await sessions.user('a'), 'ada');
+});
+
+test('@fastify/session extends an unchanged session without rewriting it', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  t.mock.timers.enable({ apis: ['Date'] });
+  const app = fastify();
+  t.after(() => app.close());
+  await app.register(fastifyCookie);
+  const cookie = { secure: false, maxAge: HOUR_MS };
+  await app.register(fastifySession, { store: new FastifySessionStore(store), secret: 's'.repeat(32), cookie });
+  app.get('/', (request) => ((request.session as { since?: number }).since ??= Date.now()));
+
+  const cookies = Object.fromEntries((await app.inject('/')).cookies.map(({ name, value }) => [name, value]));
+  for (const _ of [1, 2, 3]) {
+    t.mock.timers.tick(0.75 * HOUR_MS);
+    await store.clock.advance(0.75 * HOUR_MS);
+    assert.equal((await app.inject({ url: '/', cookies })).body, '0');
+  }
+  assert.deepEqual(
+    (await store.kv.range({ prefix: 'sessions/' })).keyValues.map(({ version }) => version),
+    [1],
+  );
 });

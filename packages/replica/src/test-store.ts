@@ -23,7 +23,8 @@ export class TestStore extends Store {
   constructor(shared: TestWorld, network: TestNetwork) {
     shared.processes += 1;
     const name = `process-${shared.processes}`;
-    const process = new TestProcess(shared.member, shared.clock, { random: shared.random, network, name });
+    const { member, clock, random, hasQuota } = shared;
+    const process = new TestProcess(member, clock, { random, network, name, hasQuota });
     super(process);
     this.#shared = shared;
     this.#process = process;

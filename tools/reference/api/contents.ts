@@ -47,6 +47,7 @@ export const PAGES: readonly Page[] = [
       Schedules: ['AnyStore.schedule', 'AnyStore.scheduled', 'AnyStore.schedules'],
       'Rate limits': ['AnyStore.rateLimit'],
       Caches: ['AnyStore.cache'],
+      Memos: ['AnyStore.memo'],
     },
   },
   {

@@ -22,6 +22,7 @@ import { addCallerStacks, withCallerStack } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { amountFor } from './bounded-increments.js';
 import { Counters, runUpdate } from './counters.js';
+import { Expiries } from './expiries.js';
 import { lacksExtension } from './extension.js';
 import {
   type AllPutOptions,
@@ -70,6 +71,7 @@ export class Kv {
   readonly #writes: TxnSender;
   readonly #dialect: Dialect;
   readonly #counters: Counters;
+  readonly #expiries: Expiries;
 
   /** Created by a Store. */
   constructor(backend: Backend, writes: TxnSender, dialect: Dialect = DEFAULT_DIALECT) {
@@ -77,6 +79,7 @@ export class Kv {
     this.#writes = writes;
     this.#dialect = dialect;
     this.#counters = new Counters(writes);
+    this.#expiries = new Expiries(backend);
   }
 
   /** Reads one key. Resolves with undefined if the key does not exist, as the empty key never does. */
@@ -185,6 +188,26 @@ export class Kv {
     const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE_CHECKS);
     const value = await runUpdate(this.#writes, op.merge(key, patch, { ttlMs }), call);
     return JSON.parse(textOf(value)) as unknown;
+  }
+
+  /**
+   * Makes a key expire in `ttlMs` milliseconds, or never if that is `Infinity`. Resolves with whether the key exists.
+   * The value is not sent, but the call counts as a write of the key, and replaces its lease.
+   */
+  async expire(key: Bytes, ttlMs: number, options?: CallOptions): Promise<boolean> {
+    const call = this.#dialect.options('expire', options, CALL_OPTION_CHECKS);
+    if (ttlMs !== Infinity) this.#dialect.check(checks.ttlMs(1), 'ttlMs', ttlMs);
+    return await this.#expiries.set(this.#dialect.check(checks.key, 'key', key), ttlMs, call);
+  }
+
+  /**
+   * Returns the milliseconds until a key expires, rounded down to whole seconds. Resolves with `Infinity` if the key
+   * has no expiry, and with undefined if it does not exist.
+   */
+  async ttl(key: Bytes, options?: CallOptions): Promise<number | undefined> {
+    const call = this.#dialect.options('ttl', options, CALL_OPTION_CHECKS);
+    const name = this.#dialect.check(checks.bytes, 'key', key);
+    return name.length === 0 ? undefined : await this.#expiries.get(name, call);
   }
 
   /** Deletes one key. */

@@ -50,11 +50,21 @@ export interface ActivityClock extends MovableClock {
   afterForLease?(delayMs: number, callback: () => void): () => void;
 }
 
+interface TestProcessOptions {
+  readonly name: string;
+  readonly random: () => number;
+  readonly network: TestNetwork;
+  /** Whether recipes may ask for the store's size. */
+  readonly hasQuota?: boolean | undefined;
+}
+
 export class TestProcess implements Backend {
   readonly clock: MovableClock;
   readonly name: string;
   readonly leases: LeaseBackend;
   readonly random: () => number;
+  /** @internal */
+  readonly quota?: NonNullable<Backend['quota']>;
   readonly #time: ActivityClock;
   readonly #backend: MemberBackend;
   readonly #network: Readonly<Record<keyof TestNetwork, number>>;
@@ -70,7 +80,7 @@ export class TestProcess implements Backend {
   constructor(
     member: Pick<Member, 'door'>,
     clock: ActivityClock,
-    { name, random, network }: { readonly name: string; readonly random: () => number; readonly network: TestNetwork },
+    { name, random, network, hasQuota }: TestProcessOptions,
   ) {
     this.#time = clock;
     this.name = name;
@@ -95,6 +105,7 @@ export class TestProcess implements Backend {
       newLeaseId,
       isSimulated: true,
     });
+    if (hasQuota === true) this.quota = () => this.#backend.quota();
     this.leases = new TestLeases(this.#backend.leases, (isWrite, call, work) => this.#call(isWrite, call, work));
   }
 

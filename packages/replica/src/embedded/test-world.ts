@@ -2,8 +2,10 @@
  * The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random
  * numbers.
  */
+import { checks } from '@quorate/api/arguments';
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
+import { TestQuota } from '../member/test-quota.js';
 import { TestClock, type TimedStore } from './test-clock.js';
 import type { ActivityClock, TestNetwork, TestProcess } from './test-process.js';
 
@@ -17,6 +19,11 @@ export interface TestStoreOptions extends TestNetwork {
    * the clock is no faster than real time, and advance() does not resolve. Default: false.
    */
   readonly awaitHandlers?: boolean | undefined;
+  /**
+   * Size in bytes at which the store is full, and refuses writes with `no-space`. Such a store also compacts its
+   * history, and may keep a renewed lease slightly longer, as a real one does. Default: no quota.
+   */
+  readonly quotaBytes?: number | undefined;
 }
 
 export interface TestWorld {
@@ -27,13 +34,17 @@ export interface TestWorld {
   /** The running handlers with their processes. The simulator does not track them. */
   readonly handlers?: Map<Promise<unknown>, TestProcess> | undefined;
   readonly awaitHandlers?: boolean | undefined;
+  readonly hasQuota?: boolean | undefined;
   /** Number of simulated processes created so far. */
   processes: number;
 }
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
-export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: TestStoreOptions = {}): TestWorld {
+export function testWorld(options: TestStoreOptions = {}): TestWorld {
+  const { seed = 1, startDate, awaitHandlers, quotaBytes, ...network } = options;
+  const hasQuota = quotaBytes !== undefined;
+
   // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from
   // advancing until the import has finished.
   const loaded = import('@quorate/api/cron');
@@ -56,7 +67,8 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
     () => clock.nowMs(),
     () => clock.dateMs(),
   );
-  return { member, clock, random: randomFrom(seed), network, handlers, awaitHandlers, processes: 0 };
+  if (hasQuota) member.limitTo(new TestQuota(checks.integer(1)('quotaBytes', quotaBytes)));
+  return { member, clock, random: randomFrom(seed), network, handlers, awaitHandlers, hasQuota, processes: 0 };
 }
 
 function rethrow(error: unknown): never {

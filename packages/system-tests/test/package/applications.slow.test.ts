@@ -72,7 +72,7 @@ test('the Keyv adapter passes the official Keyv 5 test suite', async (t) => {
 test('the Keyv adapter works with Keyv 6, even if Keyv 5 is also installed', async (t) => {
   const application = await installApplication(t, 'keyv-6');
   if (application === undefined) return;
-  assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 11$/m);
+  assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 12$/m);
 });
 
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;

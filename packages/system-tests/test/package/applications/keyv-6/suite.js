@@ -85,3 +85,13 @@ test('a KeyvStore refuses a second Keyv, and goes on serving the first', async (
   assert.throws(() => new Keyv(shared, { namespace: 'second' }), /give each Keyv its own KeyvStore/);
   assert.equal(await first.get('k'), 1);
 });
+
+test('with bytesMax, Keyv 5 and 6 share their entries, and the oldest are evicted', async () => {
+  const store = testStore();
+  const [older, newer] = [Keyv5, Keyv].map((Version) => new Version(new KeyvStore(store, { bytesMax: 16_384 })));
+  for (let n = 0; n < 20; n += 1) await (n % 2 ? older : newer).set(`${n}`, 'x'.repeat(2_000));
+  assert.deepEqual([await older.has('18'), await newer.has('19'), await newer.has('0')], [true, true, false]);
+  assert.deepEqual(await entriesOf(older), await entriesOf(newer));
+  await newer.clear();
+  assert.deepEqual(await entriesOf(older), {});
+});

@@ -1,0 +1,43 @@
+/** The keys of an adapter with `bytesMax`, which evicts the oldest of them. */
+import type { Bytes, Store } from '@quorate/api';
+import { BoundedEntries } from '@quorate/api/internal';
+import { PrefixedStore, ttlOptions } from './prefixed-store.js';
+import { EXTENT } from './waiting-calls.js';
+
+export class BoundedStore extends PrefixedStore {
+  readonly #bytesMax: number;
+
+  constructor(source: ConstructorParameters<typeof PrefixedStore>[0], prefix: string, bytesMax: number) {
+    super(source, prefix);
+    this.#bytesMax = bytesMax;
+  }
+
+  protected override async read(key: string): Promise<Buffer | undefined> {
+    return await this.#entriesIn(await this.store).get(key);
+  }
+
+  override set(key: string, value: Bytes, ttlMs: number = Infinity): Promise<unknown> {
+    if (ttlMs <= 0) return this.delete(key);
+    const send = (): Promise<boolean> =>
+      this.write((store) => this.#entriesIn(store).put(key, value, ttlOptions(ttlMs)));
+    return this.order.write(key, { extent: EXTENT.all, value, send });
+  }
+
+  override delete(key: string): Promise<boolean> {
+    const send = (): Promise<boolean> => this.write((store) => this.#entriesIn(store).delete(key));
+    return this.order.write(key, { extent: EXTENT.all, send });
+  }
+
+  override async clear(subPrefix: string): Promise<void> {
+    await this.order.clear(subPrefix, () => this.write((store) => this.#entriesIn(store).clear(subPrefix)));
+  }
+
+  override async *scan(subPrefix: string): AsyncGenerator<[string, Buffer], void, undefined> {
+    await this.order.settled();
+    yield* this.#entriesIn(await this.store).scan(subPrefix);
+  }
+
+  #entriesIn(store: Store): BoundedEntries {
+    return BoundedEntries.of(store, this.prefix, this.#bytesMax);
+  }
+}
