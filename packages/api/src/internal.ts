@@ -17,10 +17,20 @@ export { Backlog } from './recipes/queue/dispatch/backlog.js';
 export { Dispatcher, dispatchLocally } from './recipes/queue/dispatch/dispatcher.js';
 export { queuedIdsOfGroup } from './recipes/queue/group-jobs.js';
 export { idsOf, JOB_STATES, type JobState, jobOf, stateCountsOf, workerRecordsOf } from './recipes/queue/inspection.js';
-export { GROUP_LENGTH_MAX, isGroup, jobIn, QueueKeys, type StoredJob, unparsedJobIn } from './recipes/queue/keys.js';
+export {
+  GROUP_LENGTH_MAX,
+  isGroup,
+  jobIn,
+  QueueKeys,
+  REPEAT_IDS,
+  type StoredJob,
+  unparsedJobIn,
+} from './recipes/queue/keys.js';
+export { partIn } from './recipes/queue/parts.js';
 export { isAgeSampled } from './recipes/queue/readiness.js';
 export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';
 export { removeJob } from './recipes/queue/removal.js';
+export { repeatIn, repeatRangeOf } from './recipes/queue/repeats.js';
 export { type JobWindow, windowOf } from './recipes/queue/windows.js';
 export { retryUntilAborted } from './recipes/retry.js';
 export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from './recipes/schedule/state.js';

@@ -232,6 +232,7 @@ const reads = (name: string): Record<string, object> => ({
   'queue/groups': { name },
   jobs: { queue: name, state: 'waiting' },
   job: { queue: name, id: 'j' },
+  repeats: { queue: name },
   schedule: { name },
 });
 
@@ -239,6 +240,7 @@ const writes = (name: string): Record<string, object> => ({
   'queue/change': { name, change: 'pause' },
   'job/add': { queue: name, once: randomUUID(), json: '1' },
   'job/change': { queue: name, id: 'j', change: 'remove', seenRevision: LATEST },
+  'repeat/remove': { queue: name, id: 'r', pattern: '@daily', timeZone: 'UTC', json: '0' },
   'schedule/change': { name, change: 'resume' },
   'schedule/trigger': { name, once: randomUUID() },
 });

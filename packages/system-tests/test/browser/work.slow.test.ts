@@ -248,6 +248,7 @@ browserTest(
       'job/change': { queue, id: 'j', change: 'remove' },
       'jobs/change-failed': { queue, change: 'retry' },
       'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
+      'repeat/remove': { queue, id: 'r' },
       'schedule/change': { name: 's', change: 'pause' },
       'schedule/trigger': { name: 's' },
       'lock/break': { name: 'l' },
@@ -300,5 +301,38 @@ browserTest(
     await page.getByRole('link', { name: 'waiting jobs and no worker' }).click();
     await page.getByRole('columnheader', { name: 'Failed' }).waitFor();
     await screenshot(page, 'stuck-queues');
+  },
+);
+
+browserTest(
+  "the queue page shows a job's parts, and removes only the repeat that was confirmed",
+  async ({ store, open }) => {
+    const [books, pages] = [store.queue('flows/books'), store.queue('flows/pages')];
+    const parts = await Promise.all(['first', HTML, 'third'].map((id) => pages.prepare(0, { id })));
+    await books.add(0, { id: 'book', parts });
+    await pages.remove('first');
+    const plan = { pattern: '0 8 * * MON', timeZone: 'Europe/Berlin', value: HTML };
+    await books.repeat(HTML, plan);
+
+    const page = await open('queues?name=flows/books&job=book');
+    await page.getByLabel('Details').getByText('2 of its 3 parts').waitFor();
+    await page.getByRole('table', { name: 'Parts' }).getByRole('row', { name: 'first Removed' }).waitFor();
+    await page.getByRole('table', { name: 'Repeats' }).getByText('0 8 * * MON Europe/Berlin').waitFor();
+    await assertNoMarkup(page);
+    await screenshot(page, 'parts-and-repeats');
+
+    await page.getByRole('button', { name: 'Remove the repeat <' }).press('Enter');
+    await page.getByRole('dialog').waitFor();
+    await books.repeat(HTML, { ...plan, pattern: '0 9 * * MON' });
+    await press(page, 'Remove the repeat');
+    await page.getByText('The repeat has changed meanwhile').waitFor();
+    await page.getByRole('table', { name: 'Repeats' }).getByText('0 9 * * MON').waitFor();
+    await page.getByRole('button', { name: 'Remove the repeat <' }).press('Enter');
+    await press(page, 'Remove the repeat');
+    await page.getByText('Repeat removed.').waitFor();
+    assert.deepEqual(await books.repeats(), []);
+
+    await page.getByRole('link', { name: 'third' }).click();
+    await page.getByLabel('Details').getByRole('link', { name: 'book' }).waitFor();
   },
 );

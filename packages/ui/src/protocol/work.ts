@@ -72,6 +72,34 @@ export interface Job extends JobText {
   readonly doneAt?: number | undefined;
   readonly dueAt?: number | undefined;
   readonly process?: string | undefined;
+  readonly plannedAt?: number | undefined;
+  /** Number of the job's parts. */
+  readonly parts?: number | undefined;
+  readonly waitsForParts?: boolean | undefined;
+  readonly parent?: { readonly queue: string; readonly id: string } | undefined;
+}
+
+export interface JobPart {
+  readonly id: string;
+  readonly queue: string;
+  readonly state: 'pending' | 'done' | 'failed' | 'removed';
+  readonly error?: string | undefined;
+}
+
+export interface JobParts {
+  /** One page of the parts, with the pending and failed ones first. */
+  readonly rows: readonly JobPart[];
+  readonly pending: number;
+}
+
+export interface Repeat {
+  readonly id: string;
+  readonly pattern: string;
+  readonly timeZone: string;
+  /** The beginning of the value's JSON. */
+  readonly json: string;
+  readonly nextAt: number;
+  readonly lastAt?: number | undefined;
 }
 
 export interface JobGroup {
@@ -237,13 +265,22 @@ export type WorkCalls = {
    */
   job: {
     request: { queue: string; id: string };
-    response: { job?: Job | undefined; lease?: LeaseTimes | undefined; ahead?: string | undefined; revision: number };
+    response: {
+      job?: Job | undefined;
+      parts?: JobParts | undefined;
+      lease?: LeaseTimes | undefined;
+      ahead?: string | undefined;
+      revision: number;
+    };
   };
   /** Fails with `conflict` if the job has been written, claimed or delayed since `seenRevision`. */
   'job/change': {
     request: { queue: string; id: string; change: JobChange; seenRevision: number };
     response: EmptyObject;
   };
+  repeats: { request: { queue: string; after?: string | undefined }; response: Paged<Repeat> };
+  /** Fails with `conflict` if the repeat is no longer as the request describes it. */
+  'repeat/remove': { request: Omit<Repeat, 'nextAt' | 'lastAt'> & { queue: string }; response: EmptyObject };
   /** `once` is also the default of `id`. */
   'job/add': {
     request: {

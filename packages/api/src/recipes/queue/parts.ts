@@ -15,7 +15,7 @@ import { describeValue } from '../../arguments/values.js';
 import { invalid, messageOf } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
-import { fieldsOf, parseRecord } from '../../common/records.js';
+import { parseRecord } from '../../common/records.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -206,11 +206,17 @@ export async function readParts(
   const parts: QueuedPart[] = [];
   if (count === 0) return parts;
   for await (const { value } of store.kv.scan({ from: keys.part(id, 0), to: keys.part(id, count), ...call })) {
-    const record = parseRecord(value, RESULT_BYTES_MAX) as Partial<QueuedPart> | undefined;
-    const name = fieldsOf<PartName>(record, { id: 'string', queue: 'string' }, ['id', 'queue']);
-    if (name !== undefined) parts.push({ state: 'pending', ...record } as QueuedPart);
+    const part = partIn(value);
+    if (part !== undefined) parts.push(part);
   }
   return parts;
+}
+
+/** Parses the key of a part. Returns undefined for any other value. */
+export function partIn(value: Uint8Array): QueuedPart | undefined {
+  const record = parseRecord(value, RESULT_BYTES_MAX) as Partial<QueuedPart> | undefined;
+  const isPart = typeof record?.id === 'string' && typeof record.queue === 'string';
+  return isPart ? ({ state: 'pending', ...record } as QueuedPart) : undefined;
 }
 
 /** Returns a part as a handler gets it. A result that could not be kept throws, instead of passing for `undefined`. */

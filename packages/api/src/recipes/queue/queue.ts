@@ -58,7 +58,7 @@ import { type QueuedPart, readParts, retryOperations } from './parts.js';
 import { countsOf } from './readiness.js';
 import { register } from './registry.js';
 import { removeJob } from './removal.js';
-import { REPEAT_CHECKS, type Repeat, type RepeatOptions, repeatsOf, setRepeat } from './repeats.js';
+import { REPEAT_CHECKS, type Repeat, type RepeatOptions, repeatIn, repeatRangeOf, setRepeat } from './repeats.js';
 import { waitUntilFinished } from './results.js';
 import { work } from './worker.js';
 import type { QueueWorker } from './worker-lease.js';
@@ -237,7 +237,10 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   async repeats(options?: CallOptions): Promise<readonly Repeat<Stored>[]> {
     const call = withIdleTimeout(checks.optionsOf('repeats', options, CALL_OPTION_CHECKS));
     const found: Repeat<Stored>[] = [];
-    for await (const repeat of repeatsOf<Stored>(this.#store, this.#keys, call)) found.push(repeat);
+    for await (const stored of this.#store.kv.scan({ ...repeatRangeOf(this.#keys), ...call })) {
+      const repeat = repeatIn<Stored>(this.#keys, stored);
+      if (repeat !== undefined) found.push(repeat);
+    }
     return found;
   }
 

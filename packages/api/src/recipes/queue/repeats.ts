@@ -163,20 +163,20 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
   await claims.putBack(claim, later, [op.txn(isNew, enqueueOperations(store, keys, runId, json, run)), ...rest]);
 }
 
-/** Yields the repeats of a queue in the order of their ids, from the first one after the id `after`. */
-export async function* repeatsOf<Type>(
-  store: BasicStore,
-  keys: QueueKeys,
-  call: CallOptions,
-  after?: string,
-  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
-): AsyncGenerator<Repeat<Type>, void, undefined> {
+/** Returns the range of a queue's repeats, from the first one after the id `after`. */
+export function repeatRangeOf(keys: QueueKeys, after = ''): { readonly from: string; readonly to: string } {
   const prefix = keys.of('jobs', REPEAT_IDS);
   // The digit 0 follows the slash that ends the prefix.
-  const range = { from: `${prefix}${after ?? ''}\0`, to: `${prefix.slice(0, -1)}0` };
-  for await (const { key, value } of store.kv.scan({ ...range, ...call })) {
-    const job = parse(value);
-    if (job?.repeat === undefined) continue;
-    yield { id: textOf(key).slice(prefix.length), value: job.value, ...job.repeat } as Repeat<Type>;
-  }
+  return { from: `${prefix}${after}\0`, to: `${prefix.slice(0, -1)}0` };
+}
+
+/** Returns the repeat in a key of that range, or undefined if the key holds none. */
+export function repeatIn<Type>(
+  keys: QueueKeys,
+  { key, value }: KeyValue,
+  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
+): Repeat<Type> | undefined {
+  const job = parse(value);
+  const id = textOf(key).slice(keys.of('jobs', REPEAT_IDS).length);
+  return job?.repeat && ({ id, value: job.value, ...job.repeat } as Repeat<Type>);
 }

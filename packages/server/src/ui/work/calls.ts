@@ -15,6 +15,7 @@ import { changeFailed, removeGroup } from './many-jobs.js';
 import { NAME_LIST_ARGUMENTS } from './pages.js';
 import { findProblems } from './problems.js';
 import { listJobs, listQueues, showJob, showQueue } from './queues.js';
+import { listRepeats, removeRepeat } from './repeats.js';
 import { changeSchedule, listSchedules, showSchedule, triggerSchedule } from './schedules.js';
 
 const { name } = checks;
@@ -74,6 +75,11 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
       priority: checks.optional(checks.integer(-2_097_152, 2_097_152)),
     },
     addJob,
+  ),
+  repeats: read({ queue: name, after }, listRepeats),
+  'repeat/remove': write(
+    { queue: name, id: name, pattern: checks.text, timeZone: checks.text, json: checks.text },
+    (given, context) => emptyResponseAfter(removeRepeat(given, context)),
   ),
 
   schedules: read(NAME_LIST_ARGUMENTS, listSchedules, { isSlow: true }),

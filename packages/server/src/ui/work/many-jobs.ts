@@ -99,7 +99,7 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
     const isUnchanged = [when.createRevision(key, '=', revision), when.modRevision(key, '<', seenRevision + 1)];
     const deletions = [key, keys.marker('alone', id), keys.marker('shared', id)].map((one) => op.delete(one));
     const txn = store.txn().when(...isUnchanged);
-    return (await txn.do(...deletions).commit({ signal })).succeeded;
+    return (await txn.do(...deletions, op.delete({ prefix: keys.parts(id) })).commit({ signal })).succeeded;
   };
 
   const { jobs, next } = await (change === 'retry'

@@ -1,10 +1,11 @@
 /** Reads queues and their jobs. The cost of each read has a limit, however long the queue is. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Store } from '@quorate/api';
+import type { RangeResult, Store } from '@quorate/api';
 import { truncateText } from '@quorate/api/common';
 import {
   idsOf,
   isAgeSampled,
+  partIn,
   QUEUES_PREFIX,
   QueueKeys,
   queuedIdsOfGroup,
@@ -16,7 +17,16 @@ import {
   windowOf,
   workerRecordsOf,
 } from '@quorate/api/internal';
-import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
+import type {
+  Job,
+  JobParts,
+  JobText,
+  NamesRequest,
+  Paged,
+  QueueRow,
+  WorkCalls,
+  Worker,
+} from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { boundedStore, readOrFallback, tooLargeMessageOf } from './bounded-store.js';
 import { leaseTimesOf } from './leases.js';
@@ -33,8 +43,10 @@ const WINDOWS_MAX = 10;
 /** Bytes of values and results after which a page of jobs ends early. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of characters of a job's value or result that a list shows. */
-const PREVIEW_CHARS = 160;
+export const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
+/** The parts that explain a wait or a failure come first. */
+const PART_ORDER = ['pending', 'failed', 'removed', 'done'] as const;
 /** Maximum number of grouped jobs among which the ready ones are counted: in a row of the list, and for one queue. */
 const COUNTED_MAX = { row: 2_000, queue: 20_000 } as const;
 /** Maximum bytes of one read: enough for the largest job plus a failed job with the same id. */
@@ -259,16 +271,39 @@ export async function firstIdOfGroup(
   return count <= SORTED_MAX ? (await queuedIdsOfGroup(store, groupPrefix, { signal }))[0] : undefined;
 }
 
+/** Returns undefined if the parts' results are too large to be read for one look at their states. */
+async function partsOf(keys: QueueKeys, id: string, context: PageCallContext): Promise<JobParts | undefined> {
+  const read = boundedStore(context, READ_BYTES_MAX).kv.range({ prefix: keys.parts(id), signal: context.signal });
+  const found = await readOrFallback<RangeResult | undefined>(read, () => undefined);
+  if (found === undefined) return undefined;
+
+  const parts = found.keyValues.flatMap(({ value }) => {
+    // The result is the record's last field. Parsed, it could take thirty times its size.
+    const end = value.indexOf(',"result":');
+    return partIn(end === -1 ? value : Buffer.concat([value.subarray(0, end), Buffer.from('}')])) ?? [];
+  });
+  const rows = PART_ORDER.flatMap((state) => parts.filter((part) => part.state === state))
+    .slice(0, PAGE_ROWS)
+    .map(({ id: partId, queue, state, error }) => ({
+      id: partId,
+      queue,
+      state,
+      error: error && truncateText(String(error)),
+    }));
+  return { rows, pending: parts.filter(({ state }) => state === 'pending').length };
+}
+
 export async function showJob({ queue, id }: RequestOf<'job'>, context: PageCallContext): Promise<ResponseOf<'job'>> {
   const { store, signal } = context;
   const [keys, { revision }] = [new QueueKeys(queue), context.door.header];
   const job = await jobOf(store, keys, id, signal);
+  const parts = job?.parts === undefined || job.state === 'done' ? undefined : await partsOf(keys, id, context);
   if (job?.state === 'running') {
     const claim = await store.kv.get(keys.of('claims', id), { signal });
-    return { job, revision, lease: claim && leaseTimesOf(claim.lease, context) };
+    return { job, parts, revision, lease: claim && leaseTimesOf(claim.lease, context) };
   }
 
   const group = job?.state === 'waiting' || job?.state === 'delayed' ? job.group : undefined;
   const first = group && (await firstIdOfGroup(store, keys.groupPrefix(group), signal));
-  return { job, revision, ahead: first === id ? undefined : first };
+  return { job, parts, revision, ahead: first === id ? undefined : first };
 }

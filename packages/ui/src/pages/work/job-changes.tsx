@@ -7,7 +7,7 @@ import { setParams } from '../../common/route.js';
 import { Button, confirm, Dialog, Field, KeyText, toast } from '../../kit/index.js';
 import type { JobState } from '../../protocol/work.js';
 import { problemOf } from './job-value.js';
-import { randomId } from './repeats.js';
+import { randomId } from './same-guard.js';
 
 const CHANGES = {
   retry: {
@@ -58,6 +58,7 @@ function confirmChange(
           This applies only to the group <KeyText value={group} wrap />. Its jobs in other states stay.
         </p>
       )}
+      {change === 'remove' && <p>Any pending parts of these jobs are deleted too.</p>}
       <p>{effect} Stay on this queue's page until the end, because leaving it stops the work.</p>
     </>
   );

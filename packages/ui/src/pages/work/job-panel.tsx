@@ -2,14 +2,15 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { call } from '../../common/calls.js';
-import { formatNumber, formatSize } from '../../common/format.js';
+import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { isLive } from '../../common/overview.js';
 import { useCall } from '../../common/resource.js';
-import { setParams } from '../../common/route.js';
+import { href, setParams } from '../../common/route.js';
 import {
   AllDone,
   Button,
   Code,
+  type Column,
   CopyButton,
   confirm,
   KeyText,
@@ -18,13 +19,14 @@ import {
   PropertyList,
   Section,
   Status,
+  Table,
   Time,
   toast,
 } from '../../kit/index.js';
-import type { Job, JobChange, JobText, QueueRow, Worker } from '../../protocol/work.js';
+import type { Job, JobChange, JobPart, JobParts, JobText, QueueRow, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, POLLING } from './parts.js';
 import { STATE_LABELS, TONES } from './queue-state.js';
-import { withSameGuard } from './repeats.js';
+import { withSameGuard } from './same-guard.js';
 import { obstacleOf } from './why-jobs-wait.js';
 
 /** Maximum number of a value's characters that are rendered. More would make the panel slow. */
@@ -67,13 +69,36 @@ function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker
   return { [state === 'running' ? 'Attempt' : 'Next attempt']: attempt };
 }
 
+function JobLink({ queue, id }: Pick<JobPart, 'queue' | 'id'>): VNode {
+  return (
+    <a href={href('queues', { name: queue, job: id })} title={`In the queue ${queue}`}>
+      <KeyText value={id} />
+    </a>
+  );
+}
+
+const PART_LABELS = { pending: 'Pending', done: 'Done', failed: 'Failed', removed: 'Removed' } as const;
+const PART_COLUMNS: readonly Column<JobPart>[] = [
+  { title: 'Part', cell: (part) => <JobLink {...part} /> },
+  { title: 'State', width: 96, cell: ({ state, error }) => <span title={error}>{PART_LABELS[state]}</span> },
+];
+
+function Parts({ parts: { rows }, count }: { readonly parts: JobParts; readonly count: number }): VNode {
+  return (
+    <Section title="Parts" summary={count > rows.length ? `${rows.length} of ${formatNumber(count)}` : undefined}>
+      <Table label="Parts" columns={PART_COLUMNS} rows={rows} rowKey={({ queue, id }) => `${queue}/jobs/${id}`} />
+    </Section>
+  );
+}
+
 function Details(props: {
   readonly job: Job;
+  readonly parts: JobParts | undefined;
   readonly workers: readonly Worker[];
   readonly countdown: VNode | undefined;
   readonly obstacle: string | undefined;
 }): VNode {
-  const { job, workers, countdown, obstacle } = props;
+  const { job, parts, workers, countdown, obstacle } = props;
 
   return (
     <>
@@ -84,10 +109,12 @@ function Details(props: {
           ) : (
             <Status>Unknown</Status>
           ),
-          'Waits for': job.state === 'waiting' && obstacle,
+          'Waits for': (job.state === 'waiting' || job.waitsForParts) && obstacle,
+          'Part of': job.parent && <JobLink {...job.parent} />,
           ...attemptsOf(job, workers),
           Group: job.group !== undefined && <KeyText value={job.group} wrap />,
           Priority: job.priority !== 0 && formatNumber(job.priority),
+          Planned: job.plannedAt !== undefined && <Time at={job.plannedAt} />,
           Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
           'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,
           Finished: job.doneAt !== undefined && <Time at={job.doneAt} />,
@@ -101,6 +128,7 @@ function Details(props: {
           <ErrorText text={job.error} />
         </Section>
       )}
+      {parts && <Parts parts={parts} count={job.parts ?? 0} />}
       {job.result && <Json title="Result" {...job.result} />}
       <Json title="Value" json={job.json} bytes={job.bytes} />
       {job.stack !== undefined && (
@@ -116,12 +144,14 @@ function close(): void {
   setParams({ job: undefined });
 }
 
-function confirmRemoval(id: string, state: Job['state'] | undefined): Promise<boolean> {
+function confirmRemoval({ id, state, parts, parent }: Job): Promise<boolean> {
   const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
   const body = (
     <p>
       The job <KeyText value={id} wrap /> is deleted with its value
       {state === 'done' ? ' and its result.' : `. ${effect}`}
+      {parts !== undefined && state !== 'done' && ' Its pending parts are deleted too.'}
+      {parent && state !== 'done' && ' The job of which it is a part goes on without it.'}
     </p>
   );
   return confirm({ title: 'Remove this job?', body, action: 'Remove the job', danger: true });
@@ -136,8 +166,12 @@ export function JobPanel(props: {
 }): VNode {
   const { queue, id, counts, workers, onChange } = props;
   const found = useCall('job', { queue, id }, POLLING);
-  const state = found.data?.job?.state;
-  const obstacle = counts && obstacleOf(counts, workers, found.data?.ahead);
+  const { job: shown, parts, ahead } = found.data ?? {};
+  const state = shown?.state;
+  const pending = parts?.pending
+    ? `${formatNumber(parts.pending)} of its ${formatCount(shown?.parts ?? 0, 'part')}`
+    : undefined;
+  const obstacle = pending ?? (shown?.waitsForParts ? 'its parts' : counts && obstacleOf(counts, workers, ahead));
 
   const apply = async (change: JobChange): Promise<void> => {
     await withSameGuard([change, queue, id], found.data?.revision ?? 0, (seenRevision) =>
@@ -149,7 +183,7 @@ export function JobPanel(props: {
   };
 
   const remove = async (): Promise<void> => {
-    if (!(await confirmRemoval(id, state))) return;
+    if (shown === undefined || !(await confirmRemoval(shown))) return;
     await apply('remove');
     close();
   };
@@ -161,7 +195,7 @@ export function JobPanel(props: {
           Retry
         </Button>
       )}
-      {state === 'delayed' && (
+      {state === 'delayed' && !shown?.waitsForParts && (
         <Button writes kind="primary" icon="play" onClick={() => apply('promote')}>
           Run now
         </Button>
@@ -186,6 +220,7 @@ export function JobPanel(props: {
           ) : (
             <Details
               job={job}
+              parts={parts}
               workers={workers}
               obstacle={obstacle}
               countdown={lease && <Countdown lease={lease} loadedAt={found.loadedAt} />}

@@ -28,6 +28,7 @@ import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
 import { LIST_POLLING, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
 import { Groups } from './queue-groups.js';
+import { Repeats } from './queue-repeats.js';
 import { OldestAge, QueueState, STATE_LABELS, STATES } from './queue-state.js';
 import { WhyJobsWait } from './why-jobs-wait.js';
 
@@ -77,9 +78,9 @@ function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>
   }
   if (state === 'running') return [...names, { ...VALUE, needs: 'wide' }, WORKER, added];
   if (state === 'delayed') {
-    const details: readonly Column<Job>[] = jobs.some((job) => job.error !== undefined)
+    const details: readonly Column<Job>[] = jobs.some((job) => job.error !== undefined || job.waitsForParts)
       ? [
-          { ...ERROR, title: 'Reason' },
+          { title: 'Reason', cell: (job) => (job.waitsForParts ? 'Waits for its parts' : ERROR.cell(job)) },
           { ...VALUE, needs: 'wide' },
         ]
       : [VALUE];
@@ -269,6 +270,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
                 />
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
+              <Repeats key={name} queue={name} />
               {groups.data && <Groups groups={groups.data} />}
               {workers.length > 0 && <Workers workers={workers} count={counts.workers} />}
             </>

@@ -41,7 +41,7 @@ import {
   timeWidth,
 } from './parts.js';
 import { describeCron } from './pattern.js';
-import { randomId, withSameGuard } from './repeats.js';
+import { randomId, withSameGuard } from './same-guard.js';
 
 /** Number of runs that a schedule records. */
 const RUNS_SHOWN = 10;

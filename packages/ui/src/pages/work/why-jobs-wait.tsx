@@ -76,6 +76,11 @@ function DelayedJobs({ queue }: Props): VNode {
   const job = useCall('jobs', { queue: queue.name, state: 'delayed' }, POLLING).data?.rows[0];
   return (
     <Notice title={`${formatCount(queue.delayed, 'job is', 'jobs are')} delayed, and no job can start now.`}>
+      {job?.waitsForParts && (
+        <>
+          The job <KeyText value={job.id} wrap /> waits for its parts.
+        </>
+      )}
       {job?.dueAt !== undefined && (
         <>
           The job <KeyText value={job.id} wrap /> is due <Time at={job.dueAt} />
