@@ -309,7 +309,7 @@ export class Claims {
     if (!isRetried) {
       const partEnd = partEndOf(keys, id, job, 'failed', { error: job.error ?? NO_ROOM_FOR_ERROR });
       ending.push(...this.#resultOperations(id, undefined), ...endPartOperations(partEnd));
-      ending.push(...(await this.#expirePartsOperations(id, job.parts, outcome.keepMs)));
+      ending.push(...(await this.#expirePartsOperations(claim, job.parts, outcome.keepMs)));
     }
 
     try {
@@ -334,11 +334,12 @@ export class Claims {
   }
 
   /** A failed job keeps the keys of its parts for retry(). They must expire if the job does. */
-  async #expirePartsOperations(id: string, count?: number, keepMs?: number): Promise<readonly Operation[]> {
+  async #expirePartsOperations(claim: Claim, count?: number, keepMs?: number): Promise<readonly Operation[]> {
     if (count === undefined || keepMs === undefined) return [];
-    const grant = (): Promise<bigint> =>
-      expiringLease(this.#store, `${this.#keys.parts(id)}expiry`, keepMs + PARTS_MARGIN_MS);
-    return leaseOperations(this.#keys, id, count, (await this.withRetries(this.#store.closed, grant)) ?? 0n);
+    // remove() or destroy() may have deleted the job and its claim meanwhile. A new key would then outlast the job.
+    const [key, isHeld] = [`${this.#keys.parts(claim.id)}expiry`, this.#isClaimHeld(claim)];
+    const grant = (): Promise<bigint> => expiringLease(this.#store, key, keepMs + PARTS_MARGIN_MS, [isHeld]);
+    return leaseOperations(this.#keys, claim.id, count, (await this.withRetries(this.#store.closed, grant)) ?? 0n);
   }
 
   /**
@@ -592,11 +593,16 @@ export function doneLeasesOf(store: BasicStore, keys: QueueKeys, rememberMs: num
 
 /**
  * Puts a key with `ttlMs`, and returns its lease, which expires by the wall clock. A granted lease would not count down
- * while the store is closed.
+ * while the store is closed. Returns 0 if a condition is false.
  */
-async function expiringLease(store: BasicStore, key: string, ttlMs: number): Promise<bigint> {
-  const { results } = await commit(store, [], [op.put(key, '', { ttlMs }), op.get(key)]);
-  return firstKeyValueOf(results[1])?.lease as bigint;
+async function expiringLease(
+  store: BasicStore,
+  key: string,
+  ttlMs: number,
+  conditions: readonly Condition[] = [],
+): Promise<bigint> {
+  const { results } = await commit(store, conditions, [op.put(key, '', { ttlMs }), op.get(key)]);
+  return firstKeyValueOf(results[1])?.lease ?? 0n;
 }
 
 /** Whether the records of a finished job take more space than its deletion frees. */

@@ -166,6 +166,15 @@ test("the keys of a failed job's parts expire with the job", async () => {
   assert.deepEqual(await keysLeft(store, 'q'), []);
 });
 
+test('[J12] a job with parts that is removed just as it fails leaves no key', async () => {
+  const store = testStore();
+  const queue = store.queue<number>('q', { attempts: 1, keepFailedMs: HOUR_MS });
+  await queue.add(0, { parts: await prepareAll(queue, 1) });
+  void queue.work(async ({ id, parts }) => parts.length > 0 && assert.fail(`${await queue.remove(id)}`), QUIET);
+  await store.clock.advance(100);
+  assert.deepEqual(await keysLeft(store, 'q'), []);
+});
+
 test('remove() also removes the parts that can still run, and theirs', async () => {
   const store = testStore();
   const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
