@@ -37,3 +37,13 @@ test('[J1] [J2] [J3] [J4] [J5] [J6] [J7] [J8] [J9] a queue simulation is determi
   assert.equal(one.failure?.stack, undefined, 'quorate simulate --recipe queue --seed 3');
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
+
+test('[J10] [J11] [J12] parts and repeats have no violations, and their simulation is deterministic', async () => {
+  const hashes = [];
+  for (const seed of [2, 3, 10, 2]) {
+    const { failure, hash } = await runRecipe('flows', { seed });
+    assert.equal(failure?.stack, undefined, `quorate simulate --recipe flows --seed ${seed}`);
+    hashes.push(hash);
+  }
+  assert.equal(hashes.at(-1), hashes[0]);
+});

@@ -20,6 +20,7 @@ import {
   TOLERATED_CLOCK_DRIFT,
 } from './client-processes.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
+import { flows } from './flows/workload.js';
 import { barrier, election, lock, semaphore } from './locks.js';
 import { queue } from './queue/fleet.js';
 import { QUEUE_FAULT_TIMING, queueScenario, withRandomPageSize } from './queue/scenario.js';
@@ -31,6 +32,7 @@ export type RecipeName =
   | 'cache'
   | 'counter'
   | 'election'
+  | 'flows'
   | 'lock'
   | 'once'
   | 'queue'
@@ -53,6 +55,7 @@ const WORKLOADS: Readonly<Record<RecipeName, (env: ProgramEnvironment) => Recipe
   cache,
   queue,
   schedule,
+  flows,
 };
 
 export const RECIPE_NAMES = Object.keys(WORKLOADS) as readonly RecipeName[];
@@ -76,7 +79,7 @@ const SECOND_MS = 1_000;
 export function recipeScenarioOf(seed: number, name?: RecipeName): Scenario {
   const random = new SeededRandom(seed).stream('recipe scenario');
   const scenario = drawRecipeScenario(random);
-  if (name === 'queue') return queueScenario(random, scenario);
+  if (name === 'queue' || name === 'flows') return queueScenario(random, scenario);
   return name === 'transact' ? { ...scenario, stormMs: TRANSACT_DURATION_FRACTION * scenario.stormMs } : scenario;
 }
 
@@ -114,8 +117,8 @@ async function yieldUntilIdle(): Promise<void> {
 /** Runs one simulation with the given recipe's workload. */
 export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunResult> {
   const scenario = recipeScenarioOf(options.seed, name);
-  if (name !== 'queue') return runWorkload(WORKLOADS[name], options, scenario);
-  return withRandomPageSize(options.seed, () => runWorkload(queue, options, scenario, QUEUE_FAULT_TIMING));
+  if (name !== 'queue' && name !== 'flows') return runWorkload(WORKLOADS[name], options, scenario);
+  return withRandomPageSize(options.seed, () => runWorkload(WORKLOADS[name], options, scenario, QUEUE_FAULT_TIMING));
 }
 
 export async function runWorkload(
@@ -124,7 +127,7 @@ export async function runWorkload(
   scenario: Scenario = recipeScenarioOf(options.seed),
   faultTiming?: FaultTiming,
 ): Promise<RunResult> {
-  // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
+  // Preload the module that schedules and repeats import lazily. An import during the run would take real time.
   await import('@quorate/api/cron');
   return await runWithAsyncWorkload(
     options,
