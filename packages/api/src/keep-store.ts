@@ -14,18 +14,21 @@ import type { Store } from './store.js';
  * Background tasks by name, such as workers and schedules. Each must end when its `signal` is aborted. A task that
  * resolves is done until the store opens again. A task that fails starts again, after a pause of 1 to 30 seconds.
  */
-export type KeptTasks<Kept extends Store = Store> = Readonly<
+export type KeptTasks<Kept extends Store = Store, Name extends string = string> = Readonly<
   // With `unknown`, the compiler would find a cycle of types in a handler that returns a result of the kept store.
   // oxlint-disable-next-line typescript/no-explicit-any -- `void` would make linters object to the task's promise
-  Record<string, (store: Kept, signal: AbortSignal) => any>
+  Record<Name, (store: Kept, signal: AbortSignal) => any>
 >;
 
 /** The function that keepStore() returns. An adapter takes this function in place of a store. */
-export interface KeptStore<Kept extends Store = Store> {
+export interface KeptStore<Kept extends Store = Store, Name extends string = string> {
   /** Returns the store, and opens it if necessary. After a failure, the next call tries again. */
   (): Promise<Kept>;
-  /** Opens the store and starts the tasks in the background. Failures become warnings. Safe to call twice. */
-  readonly start: () => void;
+  /**
+   * Opens the store and starts the tasks with these names, by default all, in the background. Failures become warnings.
+   * A further call starts only those of its tasks that have not been started.
+   */
+  start(this: void, names?: readonly Name[]): void;
   /**
    * Lets running jobs finish, ends the tasks, and closes the store. If start() was called, later calls for the store
    * reject until the next start(). Safe to call twice.
@@ -46,11 +49,11 @@ const OPEN_PAUSE_MS_MAX = 5_000;
  * A later call with the same `name` keeps an open store, and replaces `open` and any `tasks` that it is given. Running
  * tasks then restart with the new code, unless `NODE_ENV` is `production`.
  */
-export function keepStore<Kept extends Store>(
+export function keepStore<Kept extends Store, Name extends string = string>(
   name: string,
   open: () => Kept | PromiseLike<Kept>,
-  tasks?: KeptTasks<Kept>,
-): KeptStore<Kept> {
+  tasks?: KeptTasks<Kept, Name>,
+): KeptStore<Kept, Name> {
   checks.name('name', name);
   checks.callback()('open', open);
   if (tasks !== undefined && (typeof tasks !== 'object' || tasks === null || Array.isArray(tasks))) {
@@ -64,7 +67,7 @@ export function keepStore<Kept extends Store>(
   keeper.load(open, tasks as KeptTasks | undefined);
 
   return Object.assign(() => keeper.get() as Promise<Kept>, {
-    start: () => keeper.start(),
+    start: (names?: readonly Name[]) => keeper.start(names),
     close: (options?: CloseOptions) => keeper.close(options?.timeoutMs),
     [KEPT_STORE]: true,
   });
@@ -80,6 +83,10 @@ class Keeper {
   #closing: Promise<void> | undefined;
   /** Created by start(), and aborted by close(). */
   #started: AbortController | undefined;
+  /** The names that start() has been given since the last close(). */
+  #chosen: readonly string[] | 'all' = [];
+  /** Starts the chosen tasks that do not run yet on the open store. */
+  #startChosen: (() => void) | undefined;
   /** Aborted when newer code replaces the running tasks. */
   #replaced = new AbortController();
 
@@ -107,8 +114,17 @@ class Keeper {
     }));
   }
 
-  start(): void {
-    if (this.#started?.signal.aborted === false) return;
+  start(given: readonly string[] | undefined): void {
+    const names = checks.optional(checks.listOf(checks.text, 'a list of names of tasks'))('names', given);
+    const unknown = names?.find((name) => !Object.hasOwn(this.#tasks, name));
+    if (unknown !== undefined) {
+      throw checks.unknownName(`${this.#label} has no task`, unknown, Object.keys(this.#tasks));
+    }
+
+    const isStarted = this.#started?.signal.aborted === false;
+    const earlier = isStarted ? this.#chosen : [];
+    this.#chosen = names === undefined || earlier === 'all' ? 'all' : [...new Set([...earlier, ...names])];
+    if (isStarted) return this.#startChosen?.();
     this.#started = new AbortController();
     this.#runTasks(this.#started.signal);
   }
@@ -168,16 +184,22 @@ class Keeper {
       const store = wanted.aborted ? undefined : await this.get();
       if (store === undefined || wanted.aborted) return;
 
-      for (const [name, task] of Object.entries(this.#tasks)) {
-        const what = `the task ${JSON.stringify(name)} of ${this.#label}`;
-        // close() drains the jobs before it aborts `closing`. An earlier abort would interrupt a schedule's run.
-        void repeat(what, store.clock, TASK_PAUSE_MS_MAX, [replaced, store.closing], async (signal) => {
-          if (store.draining.aborted) return;
-          await store.task(Promise.resolve(task(store, signal)));
-          // A task may resolve and leave a subscription behind, which needs its signal to stay connected.
-          await untilAborted(signal);
-        });
-      }
+      const waiting = new Map(Object.entries(this.#tasks));
+      this.#startChosen = () => {
+        for (const [name, task] of waiting) {
+          if (wanted.aborted || (this.#chosen !== 'all' && !this.#chosen.includes(name))) continue;
+          waiting.delete(name);
+          const what = `the task ${JSON.stringify(name)} of ${this.#label}`;
+          // close() drains the jobs before it aborts `closing`. An earlier abort would interrupt a schedule's run.
+          void repeat(what, store.clock, TASK_PAUSE_MS_MAX, [replaced, store.closing], async (signal) => {
+            if (store.draining.aborted) return;
+            await store.task(Promise.resolve(task(store, signal)));
+            // A task may resolve and leave a subscription behind, which needs its signal to stay connected.
+            await untilAborted(signal);
+          });
+        }
+      };
+      this.#startChosen();
       await untilAborted(wanted, store.closed);
       throw store.closed.reason;
     };

@@ -272,3 +272,41 @@ test('close() does not outwait its timeout for a store that is still opening, an
   finishOpening?.(late);
   await waitUntil(() => late.closed.aborted, 'the late store is closed');
 });
+
+test('start(names) starts only those tasks, and a further start() adds others without a restart', async (t) => {
+  const started: string[] = [];
+  const task = (name: string) => (): void => void started.push(name);
+  const load = () => keepStore(t.name, () => testStore(), { mail: task('mail'), pdf: task('pdf'), sms: task('sms') });
+  const getStore = load();
+  t.after(() => getStore.close());
+  const startedBy = async (step: () => unknown): Promise<readonly string[]> => {
+    await step();
+    await (await getStore()).clock.advance(1_000);
+    return started.splice(0);
+  };
+
+  // @ts-expect-error: the types know the names
+  assert.throws(() => getStore.start(['pdf', 'mial']), { kind: 'invalid', message: /has no task 'mial'.*mail/ });
+  // @ts-expect-error: the names are a list
+  assert.throws(() => getStore.start('mail'), /expected a list of names of tasks/);
+  assert.deepEqual(await startedBy(() => {}), []);
+
+  assert.deepEqual(await startedBy(() => getStore.start([])), []);
+  assert.deepEqual(await startedBy(() => getStore.start(['mail'])), ['mail']);
+  assert.deepEqual(await startedBy(() => getStore.start(['mail', 'pdf'])), ['pdf']);
+  assert.deepEqual(await startedBy(load), ['mail', 'pdf'], 'a reload keeps the choice');
+  assert.deepEqual(await startedBy(getStore.start), ['sms']);
+
+  await (getStore satisfies KeptStore).close();
+  assert.deepEqual(await startedBy(() => getStore.start(['pdf'])), ['pdf']);
+});
+
+test('a task may use the function that keepStore() returns', async (t) => {
+  const getStore = keepStore(t.name, () => testStore(), {
+    count: async () => await (await getStore()).kv.increment('count'),
+    mail: (store, signal) => store.queue('mail').work(async () => (await getStore()).kv.get('a'), { signal }),
+  });
+  t.after(() => getStore.close());
+  getStore.start(['count']);
+  await waitUntil(async () => (await (await getStore()).kv.get('count')) !== undefined);
+});

@@ -7,7 +7,7 @@
  *     guest, until the host has gone           host, until the store closes or the member stops
  *
  * The directory's lock alone elects the host. A host that is merely paused keeps that lock, so two members never run on
- * one directory.
+ * one directory. A store with `host: false` never takes that lock, and only retries until it can attach.
  */
 
 import { existsSync } from 'node:fs';
@@ -28,6 +28,10 @@ import { SocketFile } from './socket-file.js';
 const BACKOFF_MS = 20;
 const BACKOFF_MS_MAX = 1_000;
 
+/** Milliseconds after which a store with `host: false` warns that it waits. Processes that start together need less. */
+const NO_HOST_WARNING_MS = 3_000;
+const NO_HOST = 'this store has `host: false`, so another process must open the directory with `shared: true`';
+
 const UNSHARED_ADVICE =
   ', which does not share it; pass `shared: true` to every open(), or use connect() if that process is a server';
 
@@ -42,29 +46,32 @@ type AttachResult = Host | Guest | DirectoryInUse;
 export class Attachment {
   readonly file: SocketFile;
   /** The error message of the last host, until there is a new host. */
-  outageReason: string | undefined;
+  #hostError: string | undefined;
   #closeTimeoutMs: number | undefined;
   readonly #options: OpenOptions;
+  readonly #mayHost: boolean;
   readonly #closing = new AbortController();
   readonly #supervision: Promise<void>;
   #role: Host | Guest | undefined;
 
-  private constructor(options: OpenOptions, file: SocketFile, first: Host | Guest) {
+  private constructor(options: OpenOptions, file: SocketFile, first: Host | Guest, mayHost: boolean) {
+    this.#mayHost = mayHost;
     this.file = file;
     this.#options = options;
     this.#supervision = this.#supervise(first);
   }
 
   /** Resolves once the directory has a host. */
-  static async open({ signal, ...options }: OpenOptions): Promise<Attachment> {
+  static async open({ signal, ...options }: OpenOptions, mayHost: boolean): Promise<Attachment> {
     const { requestTimeoutMs } = memberSettings(options);
     if (signal?.aborted === true) throw openError(signal.reason, signal);
     const file = await SocketFile.of(options.dir);
     let role: Host | Guest | undefined;
     try {
-      role = await attachInitially({ ...options, ...(signal && { signal }) }, file, requestTimeoutMs);
-      if (role instanceof Guest) compareWithHost(options, role.greeting);
-      return new Attachment(options, file, role);
+      const attach = mayHost ? attachInitially : attachOnly;
+      role = await attach({ ...options, ...(signal && { signal }) }, file, requestTimeoutMs);
+      if (mayHost && role instanceof Guest) compareWithHost(options, role.greeting);
+      return new Attachment(options, file, role, mayHost);
     } catch (error) {
       await role?.close();
       file.close();
@@ -74,6 +81,12 @@ export class Attachment {
 
   get isHost(): boolean {
     return this.#role instanceof Host;
+  }
+
+  /** The reason why no host responds, if it is known. */
+  get outageReason(): string | undefined {
+    const isWaiting = !this.#mayHost && this.#role === undefined;
+    return this.#hostError ?? (isWaiting ? `${this.#options.dir} has no host: ${NO_HOST}` : undefined);
   }
 
   get backupStatus(): BackupStatus | undefined {
@@ -92,8 +105,8 @@ export class Attachment {
     for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#reattach()) {
       const present = role;
       this.#role = present;
-      if (this.outageReason !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE_WARNING}`);
-      this.outageReason = undefined;
+      if (this.#hostError !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE_WARNING}`);
+      this.#hostError = undefined;
 
       const stop = onAbort(signal, () => void present.close(this.#closeTimeoutMs));
       const error = await present.ended;
@@ -101,7 +114,7 @@ export class Attachment {
       this.#role = undefined;
       if (error === undefined) continue;
 
-      this.outageReason = error.message;
+      this.#hostError = error.message;
       this.#warn(error);
       // Let another process try first, and avoid a busy loop if the member stops after every start.
       await backOff(Infinity, signal);
@@ -123,6 +136,7 @@ export class Attachment {
         if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) {
           throw new Error("the shared store's data has been deleted");
         }
+        if (!this.#mayHost) return await waitForHost(this.#options.dir, this.file, signal);
         const found = await attachOrHost(this.#options, this.file, signal);
         if (!(found instanceof DirectoryInUse)) return found;
       } catch (error) {
@@ -185,9 +199,33 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
   }
 }
 
+async function attachOnly({ dir, signal }: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Guest> {
+  const waiting = linkSignals(signal, AbortSignal.timeout(timeoutMs));
+  const guest = await waitForHost(dir, file, waiting.signal).finally(() => waiting.end());
+  if (guest !== undefined) return guest;
+  signal?.throwIfAborted();
+  const message = `no host of ${dir} responded within ${timeoutMs} ms (requestTimeoutMs): ${NO_HOST}`;
+  throw new QuorateError('timeout', 'rejected', message);
+}
+
+/** Attaches as soon as another store is the host. Resolves with undefined if the signal is aborted first. */
+async function waitForHost(dir: string, file: SocketFile, signal: AbortSignal): Promise<Guest | undefined> {
+  const timer = setTimeout(() => warn(`${dir} has no host, so calls wait: ${NO_HOST}`), NO_HOST_WARNING_MS);
+  try {
+    for (let failures = 0; !signal.aborted; failures += 1) {
+      const guest = await Guest.attach(file, signal, false);
+      if (guest !== undefined) return guest;
+      await backOff(failures, signal);
+    }
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 async function attachOrHost(options: OpenOptions, file: SocketFile, signal: AbortSignal): Promise<AttachResult> {
   try {
-    return (await Guest.attach(file, signal)) ?? (await Host.start(options, file));
+    return (await Guest.attach(file, signal, true)) ?? (await Host.start(options, file));
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;

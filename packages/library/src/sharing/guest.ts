@@ -9,8 +9,10 @@ import { QuorateError } from '@quorate/replica';
 import type { Greeting } from './options.js';
 import type { SocketFile } from './socket-file.js';
 
-/** The only byte that a guest sends. A gRPC connection begins with another byte. */
+/** The first byte that a guest sends. A gRPC connection begins with another byte. */
 export const HELLO: number = 0x0a;
+/** The second byte of a guest that never takes over. Other guests send only HELLO. */
+export const NEVER_HOSTS: number = 0x01;
 
 export class Guest {
   readonly greeting: Greeting;
@@ -31,7 +33,7 @@ export class Guest {
    * Attaches to the host. Resolves with undefined if no host listens, or if the signal is aborted before the host
    * responds.
    */
-  static attach(file: SocketFile, signal: AbortSignal): Promise<Guest | undefined> {
+  static attach(file: SocketFile, signal: AbortSignal, mayHost: boolean): Promise<Guest | undefined> {
     return new Promise((resolve, reject) => {
       const socket = connect({ path: file.address });
       let text = '';
@@ -53,7 +55,7 @@ export class Guest {
         if (error.code === 'EACCES') reject(permissionError(file, error));
       });
 
-      socket.write(Uint8Array.of(HELLO));
+      socket.write(Uint8Array.from(mayHost ? [HELLO] : [HELLO, NEVER_HOSTS]));
       const removeAbortListener = onAbort(signal, () => socket.destroy());
       void ended.then(() => {
         removeAbortListener();

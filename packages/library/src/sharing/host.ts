@@ -16,7 +16,7 @@ import {
 } from '@quorate/replica/starting';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import type { TrustedHttpServer } from '@quorate/server/ui/trusted-http';
-import { HELLO } from './guest.js';
+import { HELLO, NEVER_HOSTS } from './guest.js';
 import { greetingOf } from './options.js';
 import type { SocketFile } from './socket-file.js';
 
@@ -50,8 +50,8 @@ export class Host {
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
-  /** The idle connections of guests, among #sockets. */
-  readonly #guests = new WeakSet<Socket>();
+  /** The idle connections of guests, among #sockets, and whether each guest may take over. */
+  readonly #guests = new WeakMap<Socket, boolean>();
   #socketCheckTimer: NodeJS.Timeout | undefined;
   readonly #onFault: (error: unknown) => void;
   /** The HTTP handler, loaded at the first HTTP request, because most hosts never get one. */
@@ -86,7 +86,7 @@ export class Host {
 
   /** Opens the member. Rejects like open() if the directory is in use. */
   static async start(options: OpenOptions, file: SocketFile): Promise<Host> {
-    const callbacks: HostCallbacks = { hasSuccessor: () => host.#hasGuests };
+    const callbacks: HostCallbacks = { hasSuccessor: () => host.#hasSuccessor };
     const host: Host = new Host(await openMember({ ...options, ...callbacks }, { mayAttach: true }), options, file);
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
@@ -105,14 +105,14 @@ export class Host {
     return this.#member.cluster.status().backup;
   }
 
-  get #hasGuests(): boolean {
-    return [...this.#sockets].some((socket) => this.#guests.has(socket));
+  get #hasSuccessor(): boolean {
+    return [...this.#sockets].some((socket) => this.#guests.get(socket));
   }
 
-  /** `timeoutMs` can only lengthen the member's time, and only while no guest waits. */
+  /** `timeoutMs` can only lengthen the member's time, and only while no guest waits to take over. */
   async close(timeoutMs: number = 0): Promise<void> {
     await this.#stopServing();
-    await this.#member.close({ timeoutMs: Math.max(CLOSE_MS, this.#hasGuests ? 0 : timeoutMs) });
+    await this.#member.close({ timeoutMs: Math.max(CLOSE_MS, this.#hasSuccessor ? 0 : timeoutMs) });
     await this.ended;
   }
 
@@ -154,7 +154,7 @@ export class Host {
 
     socket.once('data', (head: Buffer) => {
       if (head[0] === HELLO) {
-        this.#guests.add(socket);
+        this.#guests.set(socket, head[1] !== NEVER_HOSTS);
         socket.write(this.#greeting);
       } else if (HTTP_1.test(head.toString('latin1', 0, 8))) {
         socket.pause().unshift(head);

@@ -6,9 +6,14 @@ import { isMainThread } from 'node:worker_threads';
 import type { Store } from '@quorate/api';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { checks, unusableDirectoryError } from '@quorate/replica/starting';
+import { checks, invalidArgument, unusableDirectoryError } from '@quorate/replica/starting';
 import { refuseBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
+
+interface SharingOptions {
+  readonly shared?: boolean | undefined;
+  readonly host?: boolean | undefined;
+}
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
 const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
@@ -33,11 +38,12 @@ export function open(options: SharedOptions): Promise<SharedStore>;
 export function open(options: ClusterOptions & { readonly shared?: false | undefined }): Promise<MemberStore>;
 export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared: boolean }): Promise<Store>;
 export function open(options: ClusterOptions): Promise<MemberStore>;
-export async function open(options: ClusterOptions & { readonly shared?: boolean | undefined }): Promise<Store> {
-  const { shared, own } = splitSharedOption(options);
+export async function open(options: ClusterOptions & SharingOptions): Promise<Store> {
+  const { shared, host = true, own } = splitSharingOptions(options);
+  if (!host && shared !== true) throw invalidArgument('`host: false` needs `shared: true`');
   // Each way to open checks the type of `dir` itself.
   if (typeof own?.dir === 'string') refuseBuildOutput(own.dir);
-  return shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
+  return shared === true ? await (await import('./shared-store.js')).openShared(own, host) : await openUnshared(own);
 }
 
 async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
@@ -54,14 +60,14 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   }
 }
 
-function splitSharedOption(options: ClusterOptions & { readonly shared?: boolean | undefined }): {
-  readonly shared: boolean | undefined;
-  readonly own: ClusterOptions;
-} {
+function splitSharingOptions(
+  options: ClusterOptions & SharingOptions,
+): SharingOptions & { readonly own: ClusterOptions } {
   // Pass a non-object through: the member's own validation reports it.
-  if (typeof options !== 'object' || options === null || !('shared' in options)) {
+  if (typeof options !== 'object' || options === null || !('shared' in options || 'host' in options)) {
     return { shared: false, own: options };
   }
-  const { shared, ...own } = options;
-  return { shared: checks.optional(checks.flag)('shared', shared), own };
+  const { shared, host, ...own } = options;
+  const flag = checks.optional(checks.flag);
+  return { shared: flag('shared', shared), host: flag('host', host), own };
 }

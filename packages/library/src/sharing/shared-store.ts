@@ -47,9 +47,9 @@ class AttachedStore extends ClientStore implements SharedStore {
   }
 }
 
-export async function openShared(given: ClusterOptions): Promise<SharedStore> {
+export async function openShared(given: ClusterOptions, mayHost: boolean): Promise<SharedStore> {
   const options = sharedOptions(given);
-  const attachment = await Attachment.open(options);
+  const attachment = await Attachment.open(options, mayHost);
 
   const client = new Client({
     endpoints: [socketEndpoint(attachment.file.address)],

@@ -24,6 +24,11 @@ export interface SharedOptions
    * Lets other processes open the same directory. One process runs the member, and the others attach to that process.
    */
   readonly shared: true;
+  /**
+   * Whether this store may become the host. With false, it only attaches: open() waits up to `requestTimeoutMs` for
+   * another process to open the directory, and the other options have no effect. Default: true.
+   */
+  readonly host?: boolean | undefined;
 }
 
 /**
