@@ -87,6 +87,7 @@ export type {
 } from './store/kv-options.js';
 export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
 export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
+export type { OnceOptions } from './store/once-option.js';
 export {
   type Comparison,
   type Conditions,

@@ -104,7 +104,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    */
   transact<Result>(
     work: (tx: Tx) => Result | PromiseLike<Result>,
-    options: TransactOptions & { readonly once: string },
+    options: TransactOptions & { readonly once: NonNullable<TransactOptions['once']> },
   ): Promise<JsonOutput<Result>>;
   /** Runs a transaction whose options may have a `once` id. */
   transact<Result>(

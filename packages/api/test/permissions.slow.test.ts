@@ -129,10 +129,18 @@ test('deduplication records and rate limits written by release 0.3.0 still apply
   assert.equal((await store.kv.range({ countOnly: true })).revision, revision);
 });
 
-test('deduplication records are also written to the keys that release 0.3.0 reads', async () => {
+test('a write with `once` stores one record, under the name of its keys', async () => {
   const store = testStore();
   await writeOnce(store);
-  for (const [key, value] of RELEASED.filter(([name]) => name.startsWith('quorate/once/'))) {
-    assert.equal(String((await store.kv.get(key))?.value), value);
-  }
+  const { keyValues } = await store.kv.range({ prefix: 'quorate/once/' });
+  assert.deepEqual(
+    keyValues.map(({ key, value }) => [key, value].join(' ')),
+    [
+      'quorate/once/app/a,app/b#r%2f1 0',
+      'quorate/once/app/gone/|app/gone0#r%2f1 1',
+      'quorate/once/app/n#r%2f1 15',
+      'quorate/once/app/put#r%2f1 1created',
+      'quorate/once/app/v#r%2f1 1created',
+    ],
+  );
 });

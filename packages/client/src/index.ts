@@ -21,6 +21,7 @@ export type {
   LockOptions,
   NewJob,
   NewJobOptions,
+  OnceOptions,
   PutResult as AnyPutResult,
   PutSettings,
   QueueOptions,

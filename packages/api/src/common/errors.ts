@@ -14,7 +14,7 @@ export type Outcome = 'rejected' | 'unknown' | 'invalid';
  * The kinds of errors, for a `switch`:
  * - `invalid`: an argument is wrong. The message names the argument and says what is allowed.
  * - `conflict`: another client wrote first or holds the lock. Read again, or wait. With the code `out-of-bounds`, an
- *   increment would pass its `min` or `max`.
+ *   increment would pass its `min` or `max`. With `input-differs`, a `once` id was used with another input.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.
  * - `outcome-unknown`: no response came in time, so a write may have been applied. Read to check, or retry if the write
@@ -62,6 +62,7 @@ const KINDS = {
   'data-folder': 'invalid',
   conflict: 'conflict',
   'out-of-bounds': 'conflict',
+  'input-differs': 'conflict',
   'lock-lost': 'lock-lost',
   denied: 'denied',
   'permission-denied': 'denied',

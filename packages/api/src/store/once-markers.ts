@@ -1,5 +1,5 @@
 /**
- * Markers: the keys that record that a write with a `once` id was applied. A write has the same marker under two names.
+ * Markers: the keys that record that a write with a `once` id was applied. A marker has one of two names.
  *
  *     quorate/once/RANGES#ID     the scoped marker, open to every user who has the same permission on all RANGES.
  *     quorate/once/ID/DIGEST     the shared marker, which needs a permission on `quorate/once/`.
@@ -7,9 +7,11 @@
  * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two
  * hexadecimal digits replace each separator inside a key or the id.
  *
- * Stored data may have only the shared marker. A caller who may use that marker reads and writes both. If the caller
- * may not use the scoped marker, or if the request is too large with two markers, the write has the shared marker
- * alone.
+ * A write looks for both names, and puts the scoped marker. It uses only one name if the caller may not use the other,
+ * and only the shared name if the request is too large with both.
+ *
+ * The digest of a write's `input` is a key of its own, MARKER%input, because other clients take all of a marker's value
+ * for the write's result.
  */
 import { type KeySpan, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';
@@ -32,6 +34,10 @@ export function withMarkerKey(key: string, operation: Operation): Operation {
   return operation;
 }
 
+export function inputKeyOf(marker: Uint8Array): Uint8Array {
+  return Uint8Array.from([...marker, ...octets('%input')]);
+}
+
 export class OnceMarkers {
   /**
    * False once the store has denied a request only because of the shared marker. Every further denial would add a line
@@ -39,7 +45,10 @@ export class OnceMarkers {
    */
   #mayUseSharedMarker = true;
 
-  /** Calls `request` with the markers of a write, and again with a single marker if the store refuses them. */
+  /**
+   * Calls `request` with the markers of a write, and again with a single marker if the store refuses them. The first
+   * marker is the one to put.
+   */
   async use<Result>(
     once: string,
     operations: readonly Operation[],

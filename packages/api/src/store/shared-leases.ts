@@ -33,16 +33,23 @@ export class SharedLeases {
   readonly #grant: (ttlMs: number) => Promise<bigint>;
   readonly #clock: Clock;
   readonly #lifetimeMsMin: number;
+  readonly #periodMs: number;
   #current: SharedLease | undefined;
 
   /**
    * `lifetimeMsMin` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The
-   * maximum is twice as long.
+   * maximum is longer by `periodMs`, the time during which a lease takes new keys.
    */
-  constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, lifetimeMsMin: number) {
+  constructor(
+    grant: (ttlMs: number) => Promise<bigint>,
+    clock: Clock,
+    lifetimeMsMin: number,
+    periodMs: number = lifetimeMsMin,
+  ) {
     this.#grant = grant;
     this.#clock = clock;
     this.#lifetimeMsMin = lifetimeMsMin;
+    this.#periodMs = periodMs;
   }
 
   /**
@@ -68,8 +75,8 @@ export class SharedLeases {
   #currentOrNew(): SharedLease {
     if (this.#current?.period.isOver === false) return this.#current;
     const shared = {
-      period: new Period(this.#clock, this.#lifetimeMsMin),
-      lease: this.#grant(2 * this.#lifetimeMsMin),
+      period: new Period(this.#clock, this.#periodMs),
+      lease: this.#grant(this.#lifetimeMsMin + this.#periodMs),
     };
     this.#current = shared;
     shared.lease.catch(() => {

@@ -12,10 +12,12 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, shareDeadline } from '../common/bounds.js';
 import { ConflictRetrier } from '../common/contention.js';
 import { StoreError } from '../common/errors.js';
+import { keyIdOf } from '../common/octets.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import { ExtendedPuts } from './extended-puts.js';
 import type { Leases } from './leases.js';
-import { OnceMarkers } from './once-markers.js';
+import { inputKeyOf, OnceMarkers } from './once-markers.js';
+import { checkOnce, digestOfInput, lifetimeOf, type OnceOptions, onceOptionsOf } from './once-option.js';
 import { op, when } from './operations.js';
 import { SharedLeases } from './shared-leases.js';
 
@@ -33,10 +35,10 @@ export interface Guards {
    */
   readonly fence?: Fence | undefined;
   /**
-   * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no
-   * effect. The id is scoped to the keys written, so writes to different keys can share an id.
+   * Idempotency key, such as a request id. For at least ten minutes, or `keepMs`, repeating the write with the same id
+   * has no effect. The id is scoped to the keys written, so writes to different keys can share an id.
    */
-  readonly once?: string | undefined;
+  readonly once?: string | OnceOptions | undefined;
 }
 
 /** Property under which a lock offers its fence. Reading a lock's own `key` would keep its lease from being reused. */
@@ -53,7 +55,7 @@ export const GUARD_CHECKS: OptionChecks<Guards> = {
       revision: FENCE_CHECKS.revision(`${option}.revision`, revision),
     };
   },
-  once: checks.name,
+  once: checkOnce,
 };
 
 export interface Transaction {
@@ -87,8 +89,6 @@ export interface GuardedResult extends TxnResult {
   readonly first?: FirstWrite;
 }
 
-/** Minimum time in milliseconds for which the store remembers a `once` id. */
-const ONCE_RETENTION_MS = 600_000;
 /**
  * The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise.
  */
@@ -104,7 +104,9 @@ export class Writes implements TxnSender {
   readonly contention: ConflictRetrier;
   readonly #backend: Backend;
   readonly #extendedPuts: ExtendedPuts;
-  readonly #markerLeases: SharedLeases;
+  readonly #leases: Leases;
+  /** The leases of markers, by their shortest lifetime. */
+  readonly #markerLeases = new Map<number, SharedLeases>();
   readonly #markers = new OnceMarkers();
   readonly #revokedFences = new Set<string>();
 
@@ -112,8 +114,7 @@ export class Writes implements TxnSender {
     this.#backend = backend;
     this.contention = new ConflictRetrier(backend.clock, () => backend.random());
     this.#extendedPuts = new ExtendedPuts(backend, leases);
-    const grant = async (ttlMs: number): Promise<bigint> => (await leases.unused({ ttlMs, keepAlive: false })).id;
-    this.#markerLeases = new SharedLeases(grant, backend.clock, ONCE_RETENTION_MS);
+    this.#leases = leases;
   }
 
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
@@ -122,8 +123,9 @@ export class Writes implements TxnSender {
     const { compare, success, failure } = transaction;
     if (once !== undefined) {
       const remaining = shareDeadline(this.#backend.clock, options);
-      return this.#markers.use(once, transaction.scope ?? [...success, ...failure], (markers) =>
-        this.#markerLeases.use(remaining, (lease) => this.#runOnce(transaction, { markers, lease, fence }, remaining)),
+      const leases = this.#markerLeasesFor(onceOptionsOf(once).keepMs);
+      return this.#withMarkers(once, transaction.scope ?? [...success, ...failure], (keys) =>
+        leases.use(remaining, (lease) => this.#runOnce(transaction, { ...keys, lease, fence }, remaining)),
       );
     }
     if (fence === undefined) return this.#extendedPuts.txn({ compare, success, failure }, options);
@@ -136,7 +138,11 @@ export class Writes implements TxnSender {
    * Returns the revision at which the operations were applied with this `once` id, or undefined if they were not
    * applied.
    */
-  async appliedAt(once: string, operations: readonly Operation[], call: CallOptions): Promise<number | undefined> {
+  async appliedAt(
+    once: string | OnceOptions,
+    operations: readonly Operation[],
+    call: CallOptions,
+  ): Promise<number | undefined> {
     return (await this.lookUp(once, operations, call)).first?.revision;
   }
 
@@ -145,13 +151,15 @@ export class Writes implements TxnSender {
    * one. @internal
    */
   async lookUp(
-    once: string,
+    once: string | OnceOptions,
     operations: readonly Operation[],
     call: CallOptions,
   ): Promise<Pick<GuardedResult, 'revision' | 'first'>> {
-    const { revision, results } = await this.#markers.use(once, operations, (markers) => this.#read(markers, call));
-    const marker = markerIn(results);
-    return { revision, ...(marker && { first: firstWriteOf(marker) }) };
+    return await this.#withMarkers(once, operations, async (keys) => {
+      const { revision, results } = await this.#read(keys, call);
+      const marker = markerIn(results, keys);
+      return { revision, ...(marker && { first: firstWriteOf(marker) }) };
+    });
   }
 
   /**
@@ -173,23 +181,41 @@ export class Writes implements TxnSender {
     return isRevoked ? { key: fence.key, revision: Number.MAX_SAFE_INTEGER } : fence;
   }
 
-  #read(markers: readonly Uint8Array[], call: CallOptions): Promise<TxnResult> {
-    return this.#backend.txn({ success: markers.map((marker) => op.get(marker)) }, call);
+  #markerLeasesFor(keepMs: number | undefined): SharedLeases {
+    const { minMs, periodMs } = lifetimeOf(keepMs);
+    const grant = async (ttlMs: number): Promise<bigint> => (await this.#leases.unused({ ttlMs, keepAlive: false })).id;
+    const leases = this.#markerLeases.get(minMs) ?? new SharedLeases(grant, this.#backend.clock, minMs, periodMs);
+    this.#markerLeases.set(minMs, leases);
+    return leases;
   }
 
-  /** Runs a transaction unless one of its markers exists, and writes the markers in the same revision. */
-  async #runOnce(
-    transaction: Transaction,
-    { markers, lease, fence }: OnceContext,
-    remaining: () => Bounds,
-  ): Promise<GuardedResult> {
+  async #withMarkers<Result>(
+    given: string | OnceOptions,
+    operations: readonly Operation[],
+    request: (keys: OnceKeys) => Promise<Result>,
+  ): Promise<Result> {
+    const once = onceOptionsOf(given);
+    // An undefined input counts too, because a request without a body differs from one that has a body.
+    const digest = 'input' in once ? await digestOfInput(once.input) : undefined;
+    return await this.#markers.use(once.id, operations, (markers) => request({ markers, digest }));
+  }
+
+  #read(keys: OnceKeys, call: CallOptions): Promise<TxnResult> {
+    return this.#backend.txn({ success: readsOf(keys) }, call);
+  }
+
+  /** Runs a transaction unless one of its markers exists, and puts the first marker in the same revision. */
+  async #runOnce(transaction: Transaction, context: OnceContext, remaining: () => Bounds): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
-    const marked = (text: string): readonly Operation[] => markers.map((marker) => op.put(marker, text, { lease }));
+    const { markers, digest, lease, fence } = context;
+    const written = markers.slice(0, 1);
+    const marked = (text: string): readonly Operation[] => written.map((marker) => op.put(marker, text, { lease }));
+    const input = digest === undefined ? [] : written.map((marker) => op.put(inputKeyOf(marker), digest, { lease }));
     const noted = marked(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
-    const ifTrue = note?.when === undefined ? noted : [op.txn([note.when], noted, marked(TRUE))];
+    const ifTrue = [...(note?.when === undefined ? noted : [op.txn([note.when], noted, marked(TRUE))]), ...input];
     // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only
     // reads is safe to repeat.
-    const ifFalse = failure.some(isWrite) ? marked(FALSE) : [];
+    const ifFalse = failure.some(isWrite) ? [...marked(FALSE), ...input] : [];
 
     const guarded = this.#extendedPuts.txn(
       {
@@ -198,7 +224,7 @@ export class Writes implements TxnSender {
           ...(fence === undefined ? [] : fenceConditions(fence)),
         ],
         success: [op.txn(compare, [...ifTrue, ...success], [...ifFalse, ...failure])],
-        failure: markers.map((marker) => op.get(marker)),
+        failure: readsOf(context),
       },
       remaining(),
       typeof note?.text === 'object' ? { in: noted, of: note.text } : undefined,
@@ -208,8 +234,8 @@ export class Writes implements TxnSender {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look
       // for the marker key that a successful attempt leaves for its `once` id.
-      const lookup = await this.#read(markers, remaining());
-      if (markerIn(lookup.results) !== undefined) return lookup;
+      const lookup = await this.#read(context, remaining());
+      if (markerIn(lookup.results, context) !== undefined) return lookup;
       throw error;
     });
 
@@ -221,7 +247,7 @@ export class Writes implements TxnSender {
     // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option
     // is lost. Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has
     // since been released.
-    const marker = markerIn(results) ?? lockLost();
+    const marker = markerIn(results, context) ?? lockLost();
     const first = firstWriteOf(marker);
     return { revision: first.revision, succeeded: textOf(marker.value).startsWith(TRUE), results: [], first };
   }
@@ -231,15 +257,32 @@ function firstWriteOf({ createRevision, value }: KeyValue): FirstWrite {
   return { revision: createRevision, note: textOf(value).slice(1), value: value.subarray(1) };
 }
 
-interface OnceContext {
+interface OnceKeys {
   readonly markers: readonly Uint8Array[];
+  /** The digest of the write's input, if it has one. */
+  readonly digest: Uint8Array | undefined;
+}
+
+interface OnceContext extends OnceKeys {
   /** The lease with which the marker keys expire. */
   readonly lease: bigint;
   readonly fence: Fence | undefined;
 }
 
-function markerIn(results: readonly OperationResult[]): KeyValue | undefined {
-  return results.flatMap((result) => (result.kind === 'range' ? result.keyValues : []))[0];
+function readsOf({ markers, digest }: OnceKeys): readonly Operation[] {
+  return [...markers, ...(digest === undefined ? [] : markers.map(inputKeyOf))].map((key) => op.get(key));
+}
+
+/** Returns the marker that readsOf() has found. Throws if the marker's write had another input. */
+function markerIn(results: readonly OperationResult[], { markers, digest }: OnceKeys): KeyValue | undefined {
+  const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
+  const at = markers.findIndex((_, index) => found[index] !== undefined);
+  if (at < 0) return undefined;
+
+  const earlier = found[markers.length + at];
+  if (digest === undefined || earlier === undefined || keyIdOf(earlier.value) === keyIdOf(digest)) return found[at];
+  const message = 'this "once" id was already used with another input, so nothing was written; use a new id';
+  throw new StoreError('input-differs', 'rejected', message);
 }
 
 function nameOf({ key, revision }: Fence): string {

@@ -14,8 +14,8 @@ import { SINCE } from '@quorate/store/model/features';
 import type { MarkerPuts } from '@quorate/store/write/cost';
 import { type Failure, failure, type Result, success } from '../common/failure.js';
 
-/** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
-export const TTL_SECONDS_MAX = 3_600;
+/** Longest time to live of a marker's lease. A `keepMs` of 30 days asks for at most 40 days. */
+export const TTL_SECONDS_MAX: number = 40 * 86_400;
 /**
  * A put that tests for permission on the whole marker prefix. This key belongs to no user key, so it inherits no
  * permission.
@@ -75,7 +75,7 @@ export function checkMarkerMemory(
     const limit = kind === 'bytes' ? 'quota' : 'heap limit';
     const message =
       `this user's "once" records use ${used} bytes, more than the ${left} bytes still free under the ${limit}. ` +
-      `The records expire within 20 minutes. Use "once" with smaller values, or raise the ${limit}`;
+      `The records expire by themselves. Use "once" with smaller values or a shorter "keepMs", or raise the ${limit}`;
     return failure('configuration-refused', 'invalid', message);
   }
   return undefined;

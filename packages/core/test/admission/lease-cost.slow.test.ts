@@ -236,7 +236,7 @@ const record = (id: number, bytes: number, options: Partial<PutOperation> = { le
 describe('once() records', () => {
   it('a record must have a short-lived lease that belongs to the writer', () => {
     const cluster = guarded();
-    as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
+    as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 40 * 86_400 + 1, timeMs: 0 }]);
     as(cluster, 'ben', [grant(3n)]);
     const withTtl = { lease: 9n, update: { computation: undefined, ttlMs: 1_000 } };
     for (const options of [{}, { lease: 2n }, withTtl, { ignoreLease: true }, { lease: 1n, ignoreValue: true }]) {
@@ -246,7 +246,7 @@ describe('once() records', () => {
     }
     assert.deepEqual(as(cluster, 'anna', [record(0, 1, { lease: 3n }), record(1, 1)]), ['error', 'put']);
     assert.deepEqual(as(cluster, 'root', [record(2, 1, {})]), ['put']);
-    const long = { kind: 'lease-grant', lease: 1n, ttlSeconds: 100_000, timeMs: 0 } as const;
+    const long = { kind: 'lease-grant', lease: 1n, ttlSeconds: 40 * 86_400 + 1, timeMs: 0 } as const;
     const outcomes = as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, long, record(3, 1)]);
     assert.match(outcomes.join(), /are reserved for "once" records/);
   });

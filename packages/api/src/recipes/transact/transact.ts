@@ -11,6 +11,7 @@ import { invalid, isTooLarge, messageOf, StoreError, withDetail } from '../../co
 import { jsonOf } from '../../common/json.js';
 import { formatNameList, textOfId } from '../../common/key-texts.js';
 import { BasicStore } from '../../store/basic-store.js';
+import { type OnceOptions, onceOptionsOf } from '../../store/once-option.js';
 import { op } from '../../store/operations.js';
 import { withRefusedKey } from '../../store/refused-keys.js';
 import { COMMIT_CHECKS, type CommitOptions } from '../../store/txn.js';
@@ -23,11 +24,11 @@ import { WriteSet } from './write-set.js';
 
 export interface TransactOptions extends CommitOptions {
   /**
-   * Idempotency key. For at least ten minutes after a call has written, every transact() with this id returns that
-   * call's result from its JSON, and does not run its function. The keys play no part, so each step of a request needs
-   * an id of its own.
+   * Idempotency key. For at least ten minutes, or `keepMs`, after a call has written, every transact() with this id
+   * returns that call's result from its JSON, and does not run its function. The keys play no part, so each step of a
+   * request needs an id of its own.
    */
-  readonly once?: string | undefined;
+  readonly once?: string | OnceOptions | undefined;
 }
 
 type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
@@ -75,12 +76,13 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   readonly #onceScope: Transaction['scope'];
 
   constructor(store: BasicStore, work: Work<Result>, options: TransactOptions) {
-    const { fence, once } = options;
+    const { fence } = options;
+    const once = options.once === undefined ? undefined : onceOptionsOf(options.once);
     this.#store = store;
     this.#work = work;
     this.#outsideCalls = new OutsideCallDetector(BasicStore.backendOf(store));
-    this.#guards = { ...(fence && { fence }), ...(once !== undefined && { once: `transact ${once}` }) };
-    this.#onceScope = once === undefined ? undefined : [op.put(once, '')];
+    this.#guards = { ...(fence && { fence }), ...(once && { once: { ...once, id: `transact ${once.id}` } }) };
+    this.#onceScope = once && [op.put(once.id, '')];
     this.#deadlineMs = options.deadlineMs;
     this.remaining = shareDeadline(store.clock, options);
   }
