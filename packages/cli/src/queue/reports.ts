@@ -138,7 +138,11 @@ export async function repeats(io: CliIo, name: string, options: ClientFlags): Pr
     return (await store.queue(name).repeats()).map(withPrintableJson);
   });
   const rows = found.map(({ id, pattern, timeZone, nextAt, lastAt, value }) => [
-    ...[id, pattern, timeZone, formatUtcTime(nextAt), formatUtcTime(lastAt)],
+    id,
+    pattern,
+    timeZone,
+    formatUtcTime(nextAt),
+    formatUtcTime(lastAt),
     ...cellsOf(JSON.stringify(value)),
   ]);
   const head = ['ID', 'PATTERN', 'TIME ZONE', 'NEXT', 'LAST', 'VALUE'];

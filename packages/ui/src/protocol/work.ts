@@ -79,7 +79,7 @@ export interface Job extends JobText {
   readonly parent?: { readonly queue: string; readonly id: string } | undefined;
 }
 
-export interface JobPart {
+export interface PartRow {
   readonly id: string;
   readonly queue: string;
   readonly state: 'pending' | 'done' | 'failed' | 'removed';
@@ -88,11 +88,11 @@ export interface JobPart {
 
 export interface JobParts {
   /** One page of the parts, with the pending and failed ones first. */
-  readonly rows: readonly JobPart[];
+  readonly rows: readonly PartRow[];
   readonly pending: number;
 }
 
-export interface Repeat {
+export interface RepeatRow {
   readonly id: string;
   readonly pattern: string;
   readonly timeZone: string;
@@ -278,9 +278,9 @@ export type WorkCalls = {
     request: { queue: string; id: string; change: JobChange; seenRevision: number };
     response: EmptyObject;
   };
-  repeats: { request: { queue: string; after?: string | undefined }; response: Paged<Repeat> };
+  repeats: { request: { queue: string; after?: string | undefined }; response: Paged<RepeatRow> };
   /** Fails with `conflict` if the repeat is no longer as the request describes it. */
-  'repeat/remove': { request: Omit<Repeat, 'nextAt' | 'lastAt'> & { queue: string }; response: EmptyObject };
+  'repeat/remove': { request: Omit<RepeatRow, 'nextAt' | 'lastAt'> & { queue: string }; response: EmptyObject };
   /** `once` is also the default of `id`. */
   'job/add': {
     request: {

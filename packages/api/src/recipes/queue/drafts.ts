@@ -17,12 +17,12 @@ const CHECKED_TOGETHER = 8;
 const ID_TAKEN = "a part's id is taken, so nothing was written";
 
 /** A job that has not been written yet. */
-export interface Draft {
+export interface JobDraft {
   readonly keys: QueueKeys;
   readonly id: string;
   readonly json: string;
   readonly settings: JobSettings;
-  readonly parts: readonly Draft[] | undefined;
+  readonly parts: readonly JobDraft[] | undefined;
   /** Number of its parts, including theirs. */
   readonly size: number;
   /** The key of the job with which this part has been added. */
@@ -32,10 +32,10 @@ export interface Draft {
 /** A process may hold several copies of the library, so an operation of prepare() carries its draft itself. */
 const DRAFT = Symbol.for('quorate.draft');
 
-export function draftOf(keys: QueueKeys, json: string, settings: JobSettings, fallbackId?: string): Draft {
+export function draftOf(keys: QueueKeys, json: string, settings: JobSettings, fallbackId?: string): JobDraft {
   const id = settings.id ?? fallbackId ?? crypto.randomUUID();
   const parts = settings.parts?.map((operation, index) => {
-    const part = (operation as { readonly [DRAFT]?: Draft } | undefined)?.[DRAFT];
+    const part = (operation as { readonly [DRAFT]?: JobDraft } | undefined)?.[DRAFT];
     if (part === undefined) throw invalid(`parts[${index}] must be the result of \`await queue.prepare(value)\``);
     if (part.addedWith !== undefined && part.addedWith !== keys.of('jobs', id)) throw usedTwice(part);
     return part;
@@ -48,14 +48,14 @@ export function draftOf(keys: QueueKeys, json: string, settings: JobSettings, fa
   return { keys, id, json, settings, parts, size };
 }
 
-function usedTwice({ keys, id }: Draft): StoreError {
+function usedTwice({ keys, id }: JobDraft): StoreError {
   return invalid(
     `the job ${describeValue(id)} of ${keys.name} is used as a part twice; call prepare() for each use, with another id`,
   );
 }
 
 /** Returns the operation of prepare(). */
-export function operationOf(store: BasicStore, draft: Draft): Operation {
+export function operationOf(store: BasicStore, draft: JobDraft): Operation {
   const build = (): Operation['requestTxn'] =>
     op.txn(unusedIdConditions(draft.keys, draft.id), prepareJob(store, draft).success).requestTxn;
   // Each link of a chain would otherwise build the operations of all earlier links, although only the last is sent.
@@ -68,14 +68,14 @@ export function operationOf(store: BasicStore, draft: Draft): Operation {
   return Object.defineProperty(operation, DRAFT, { value: draft });
 }
 
-export function prepareJob(store: BasicStore, draft: Draft): PreparedJob {
+export function prepareJob(store: BasicStore, draft: JobDraft): PreparedJob {
   // The parts come first, so that they are before their parent if they share its group.
   const parts = draft.size === 0 ? [] : [op.txn([], nested(partOperations(store, draft)))];
   const job = prepareOne(store, draft, undefined);
   return parts.length === 0 ? job : { ...job, success: [...job.success, ...parts] };
 }
 
-function prepareOne(store: BasicStore, draft: Draft, parent: PartLink | undefined): PreparedJob {
+function prepareOne(store: BasicStore, draft: JobDraft, parent: PartLink | undefined): PreparedJob {
   const { keys, id, json, parts } = draft;
   const { id: given, delayMs = 0, priority = 0, group, attempts, timeoutMs } = draft.settings;
   const token = given === undefined ? undefined : newToken(store);
@@ -98,7 +98,10 @@ function prepareOne(store: BasicStore, draft: Draft, parent: PartLink | undefine
 }
 
 /** Lists the parts of a job and theirs, each before its parent. */
-function linkedPartsOf({ keys, id, parts = [] }: Draft, found: [Draft, PartLink][] = []): readonly [Draft, PartLink][] {
+function linkedPartsOf(
+  { keys, id, parts = [] }: JobDraft,
+  found: [JobDraft, PartLink][] = [],
+): readonly [JobDraft, PartLink][] {
   for (const [index, part] of parts.entries()) {
     linkedPartsOf(part, found);
     found.push([part, { queue: keys.name, id, index, count: parts.length }]);
@@ -106,7 +109,7 @@ function linkedPartsOf({ keys, id, parts = [] }: Draft, found: [Draft, PartLink]
   return found;
 }
 
-function partOperations(store: BasicStore, root: Draft): readonly Operation[] {
+function partOperations(store: BasicStore, root: JobDraft): readonly Operation[] {
   const linked = linkedPartsOf(root);
   const seen = new Set([root.keys.of('jobs', root.id)]);
   for (const [part] of linked) {
@@ -129,22 +132,22 @@ function partOperations(store: BasicStore, root: Draft): readonly Operation[] {
   });
 }
 
-function freeIdConditions({ keys, id, settings }: Draft): readonly Condition[] {
+function freeIdConditions({ keys, id, settings }: JobDraft): readonly Condition[] {
   return settings.id === undefined ? [when.absent(keys.of('jobs', id))] : unusedIdConditions(keys, id);
 }
 
 /** Notes that a job has been added, so that no other job can use its parts. */
-export function markAdded({ keys, id, parts = [] }: Draft): void {
+export function markAdded({ keys, id, parts = [] }: JobDraft): void {
   for (const part of parts) part.addedWith = keys.of('jobs', id);
 }
 
 /** Replaces the store's refusal of a part's id with an error that names the id. Returns any other error as it is. */
-export async function withTakenId(store: BasicStore, error: unknown, drafts: readonly Draft[]): Promise<unknown> {
+export async function withTakenId(store: BasicStore, error: unknown, drafts: readonly JobDraft[]): Promise<unknown> {
   if (!(error instanceof StoreError) || error.code !== 'future-revision') return error;
   const parts = drafts.flatMap((draft) => linkedPartsOf(draft).map(([part]) => part));
   const kinds = ['jobs', 'failed', 'done'] as const;
   const names = parts.flatMap(({ keys, id }) => kinds.map((kind) => keys.of(kind, id)));
-  const found = await new QueueReader(store, (drafts[0] as Draft).keys, () => ({})).get(names).catch(() => []);
+  const found = await new QueueReader(store, (drafts[0] as JobDraft).keys, () => ({})).get(names).catch(() => []);
 
   const taken = parts[Math.floor(found.findIndex((key) => key !== undefined) / kinds.length)];
   const which = taken && `: ${taken.keys.name} has, or has just finished, a job with the id ${describeValue(taken.id)}`;

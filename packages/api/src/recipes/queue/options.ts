@@ -106,8 +106,9 @@ export const PRIORITY_MAX = 2_097_152;
 export const JOB_CHECKS: OptionChecks<JobSettings> = {
   id(name, value) {
     const id = checks.name(name, value);
-    if (id.startsWith(REPEAT_IDS))
+    if (id.startsWith(REPEAT_IDS)) {
       throw checks.invalidValue(name, id, `an id that does not begin with "${REPEAT_IDS}"`);
+    }
     return id;
   },
   delayMs: delay,

@@ -124,7 +124,9 @@ export function endPartOperations(...given: readonly (PartEnd | undefined)[]): r
   return [op.txn([], [...operations, ...[...siblings.values()].map(wakeOperation)])];
 }
 
-/** Conditions see the keys as they were before the transaction, so they cover only the gaps between the ending parts. */
+/**
+ * Conditions see the keys as they were before the transaction, so they cover only the gaps between the ending parts.
+ */
 function wakeOperation(links: readonly PartLink[]): Operation {
   const { queue, id, count } = links[0] as PartLink;
   const keys = new QueueKeys(queue);

@@ -27,7 +27,7 @@ import { addInBatches } from './batches.js';
 import { doneLeasesOf } from './claims.js';
 import { DedupKeys } from './dedup-keys.js';
 import { destroyQueue } from './destroy.js';
-import { type Draft, draftOf, markAdded, operationOf, prepareJob, withTakenId } from './drafts.js';
+import { draftOf, type JobDraft, markAdded, operationOf, prepareJob, withTakenId } from './drafts.js';
 import { Eviction } from './eviction.js';
 import {
   errorOf,
@@ -195,7 +195,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     if (!Array.isArray(jobs)) throw checks.invalidValue('jobs', jobs, 'a list of jobs, each as { value, ...options }');
     const checked = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB_CHECKS));
     const randomIds = orderedIds(checked.filter(({ id }) => id === undefined).length).values();
-    const drafts: Draft[] = [];
+    const drafts: JobDraft[] = [];
     for (const [index, { value, ...settings }] of checked.entries()) {
       const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
       drafts.push(this.#draft(json, settings, settings.id ?? randomIds.next().value));
@@ -403,12 +403,12 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   }
 
   async #write(
-    drafts: readonly Draft[],
+    drafts: readonly JobDraft[],
     write: (jobs: readonly PreparedJob[]) => Promise<readonly AddResult[]>,
   ): Promise<readonly AddResult[]> {
     try {
       const results = await write(drafts.map((draft) => prepareJob(this.#store, draft)));
-      for (const [at, { added }] of results.entries()) if (added) markAdded(drafts[at] as Draft);
+      for (const [at, { added }] of results.entries()) if (added) markAdded(drafts[at] as JobDraft);
       return results;
     } catch (error) {
       throw await withTakenId(this.#store, error, drafts);
@@ -428,7 +428,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
   }
 
-  #draft(json: string, settings: JobSettings, fallbackId?: string): Draft {
+  #draft(json: string, settings: JobSettings, fallbackId?: string): JobDraft {
     return draftOf(this.#keys, json, { ...settings, ...this.#limitsOf(settings) }, fallbackId);
   }
 

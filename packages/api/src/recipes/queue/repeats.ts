@@ -18,9 +18,10 @@ import { RECORD_BYTES_MAX } from '../../common/records.js';
 import type { KeyValue, Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
+import type * as Cron from '../cron.js';
+import { mistakeInTimes } from '../cron-mistakes.js';
 import { firstKeyValueOf } from '../results.js';
 import { warn } from '../retry.js';
-import { mistakeInTimes } from '../schedule/mistakes.js';
 import { enqueueOperations } from './adding.js';
 import { type Claim, type Claims, delayOperations, dequeueOperations } from './claims.js';
 import {
@@ -60,10 +61,12 @@ export interface Repeat<Type> extends RunSettings {
   readonly lastAt?: number;
 }
 
-const { priority, group, attempts, timeoutMs } = JOB_CHECKS;
 export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
   ...CALL_OPTION_CHECKS,
-  ...{ priority, group, attempts, timeoutMs },
+  priority: JOB_CHECKS.priority,
+  group: JOB_CHECKS.group,
+  attempts: JOB_CHECKS.attempts,
+  timeoutMs: JOB_CHECKS.timeoutMs,
   pattern: checks.text,
   timeZone: checks.text,
   value: (_, value) => value,
@@ -73,8 +76,8 @@ export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
 const RETRY_MS = 10_000;
 
 /** Only a program with repeats loads the cron library. */
-let cron: Promise<typeof import('../cron.js')> | undefined;
-const loadCron = (): NonNullable<typeof cron> => (cron ??= import('../cron.js'));
+let cron: Promise<typeof Cron> | undefined;
+const loadCron = (): Promise<typeof Cron> => (cron ??= import('../cron.js'));
 
 /** A repeat goes before the queue's backlog, so that its run joins that backlog on time. */
 function writeOperations(store: BasicStore, keys: QueueKeys, id: string, json: string, plan: StoredPlan): Operation[] {

@@ -50,8 +50,9 @@ for (const kind of STORES) {
       await queue.repeat('tick', { pattern: '* * * * * *', value: 0 });
       const planned: (number | undefined)[] = [];
       void opened.other.queue('app/ticks').work(({ plannedAt }) => planned.push(plannedAt));
-      if (kind.isVirtual)
+      if (kind.isVirtual) {
         await (opened.store.clock as unknown as { advance(ms: number): Promise<void> }).advance(2_000);
+      }
       await waitUntil(() => planned.length >= 2, 'two runs');
       assert.equal(await queue.removeRepeat('tick'), true);
       await waitUntil(async () => (await keysLeft(opened.store, 'app/ticks')).length === 0, 'no key is left');

@@ -77,24 +77,22 @@ test('parts may have parts, in a chain or a tree, also in one queue and one grou
   assert.deepEqual(await keysLeft(store, 'sums'), []);
 });
 
+/** Returns the number of keys that 1,000 jobs take, and the number of writes that their worker makes. */
+async function costOf(asParts: boolean): Promise<[number, number]> {
+  const store = testStore();
+  const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
+  const parts = await prepareAll(pages, 1_000);
+  const adding = store.txn().do(...(asParts ? [await books.prepare(0, { parts })] : parts));
+  await adding.commit();
+  const keys = (await store.kv.range({ countOnly: true })).count;
+  const { revision } = await store.kv.put('start', '');
+  void pages.work(({ value }) => 'result'.repeat(value % 100), { parallel: 16 });
+  await store.clock.advance(1_000);
+  assert.equal((await books.counts()).waiting, Number(asParts));
+  return [keys, (await store.kv.put('end', '')).revision - revision];
+}
+
 test('a part costs no more requests than any job, and one more key', async () => {
-  const costOf = async (asParts: boolean): Promise<[number, number]> => {
-    const store = testStore();
-    const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
-    const parts = await prepareAll(pages, 1_000);
-    if (asParts) await books.add(0, { parts });
-    else
-      await store
-        .txn()
-        .do(...parts)
-        .commit();
-    const keys = (await store.kv.range({ countOnly: true })).count;
-    const { revision } = await store.kv.put('start', '');
-    void pages.work(({ value }) => 'result'.repeat(value % 100), { parallel: 16 });
-    await store.clock.advance(1_000);
-    assert.equal((await books.counts()).waiting, Number(asParts));
-    return [keys, (await store.kv.put('end', '')).revision - revision];
-  };
   const [[keys, writes], [plainKeys, plainWrites]] = [await costOf(true), await costOf(false)];
   assert.ok(keys <= plainKeys + 1_000 + 4, `${keys} keys`);
   assert.ok(writes <= plainWrites, `${writes} writes, and ${plainWrites} without a parent`);
@@ -220,11 +218,12 @@ test('a result that cannot be kept does not fail its part, but throws when the p
   void pages.work(({ value }) => (value === 0 ? new Map() : 'x'.repeat(2 ** 20)));
   const errors: string[] = [];
   void books.work(({ parts }) => {
-    for (const part of parts)
+    for (const part of parts) {
       assert.throws(
         () => part.result,
         (error) => errors.push(String(error)) > 0,
       );
+    }
   });
   await store.clock.advance(100);
   assert.match(errors.join(), /is done, but has no result: .*Map.*is done, but has no result: .*too large/);

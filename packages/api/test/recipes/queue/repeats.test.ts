@@ -158,8 +158,9 @@ for (const seed of [1, 2, 3, 4]) {
       const queue = worker.queue<number>('q', { attempts: 1_000, retryAfterMs: 10 });
       const options = { parallel: 2, ttlMs: 2_000, onFailure() {} };
       queue.work((job, { completion }) => completion.do(op.increment(`runs/${job.id}`)), options).catch(() => {});
-      for (const id of [0, 1, 2])
+      for (const id of [0, 1, 2]) {
         queue.repeat(`r${id}`, { pattern: '* * * * *', value: seed + id, priority: workers++ }).catch(() => {});
+      }
       return worker;
     };
     let workers = 0;

@@ -288,7 +288,7 @@ async function partsOf(keys: QueueKeys, id: string, context: PageCallContext): P
       id: partId,
       queue,
       state,
-      error: error && truncateText(String(error)),
+      error: typeof error === 'string' ? truncateText(error) : undefined,
     }));
   return { rows, pending: parts.filter(({ state }) => state === 'pending').length };
 }

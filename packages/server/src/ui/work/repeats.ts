@@ -2,14 +2,14 @@
 import { when } from '@quorate/api';
 import { truncateText } from '@quorate/api/common';
 import { QueueKeys, REPEAT_IDS, removeJob, repeatIn, repeatRangeOf, unparsedJobIn } from '@quorate/api/internal';
-import type { Repeat, WorkCalls } from '@quorate/ui/protocol/work';
+import type { RepeatRow, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict } from '../common/errors.js';
 import { boundedStore } from './bounded-store.js';
 import { PAGE_ROWS } from './pages.js';
 import { PREVIEW_CHARS, READ_BYTES_MAX } from './queues.js';
 
-function rowOf(keys: QueueKeys, found: Parameters<typeof repeatIn>[1]): Repeat | undefined {
+function rowOf(keys: QueueKeys, found: Parameters<typeof repeatIn>[1]): RepeatRow | undefined {
   const repeat = repeatIn<string>(keys, found, unparsedJobIn);
   if (repeat === undefined) return undefined;
   const { id, pattern, timeZone, nextAt, lastAt, value } = repeat;

@@ -23,7 +23,7 @@ import {
   Time,
   toast,
 } from '../../kit/index.js';
-import type { Job, JobChange, JobPart, JobParts, JobText, QueueRow, Worker } from '../../protocol/work.js';
+import type { Job, JobChange, JobParts, JobText, PartRow, QueueRow, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, POLLING } from './parts.js';
 import { STATE_LABELS, TONES } from './queue-state.js';
 import { withSameGuard } from './same-guard.js';
@@ -69,7 +69,7 @@ function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker
   return { [state === 'running' ? 'Attempt' : 'Next attempt']: attempt };
 }
 
-function JobLink({ queue, id }: Pick<JobPart, 'queue' | 'id'>): VNode {
+function JobLink({ queue, id }: Pick<PartRow, 'queue' | 'id'>): VNode {
   return (
     <a href={href('queues', { name: queue, job: id })} title={`In the queue ${queue}`}>
       <KeyText value={id} />
@@ -78,7 +78,7 @@ function JobLink({ queue, id }: Pick<JobPart, 'queue' | 'id'>): VNode {
 }
 
 const PART_LABELS = { pending: 'Pending', done: 'Done', failed: 'Failed', removed: 'Removed' } as const;
-const PART_COLUMNS: readonly Column<JobPart>[] = [
+const PART_COLUMNS: readonly Column<PartRow>[] = [
   { title: 'Part', cell: (part) => <JobLink {...part} /> },
   { title: 'State', width: 96, cell: ({ state, error }) => <span title={error}>{PART_LABELS[state]}</span> },
 ];

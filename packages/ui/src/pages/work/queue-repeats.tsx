@@ -5,7 +5,7 @@ import { call } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { Button, type Column, confirm, KeyText, Section, Table, Time, toast } from '../../kit/index.js';
-import type { Repeat } from '../../protocol/work.js';
+import type { RepeatRow } from '../../protocol/work.js';
 import { LIST_POLLING, timeWidth } from './parts.js';
 
 export function Repeats({ queue }: { readonly queue: string }): VNode | null {
@@ -14,7 +14,7 @@ export function Repeats({ queue }: { readonly queue: string }): VNode | null {
   if (!repeats.data?.total) return null;
   const { rows, next, total } = repeats.data;
 
-  const remove = async ({ id, pattern, timeZone, json }: Repeat): Promise<void> => {
+  const remove = async ({ id, pattern, timeZone, json }: RepeatRow): Promise<void> => {
     const body = (
       <p>
         The repeat <KeyText value={id} wrap /> adds no more jobs at <code>{pattern}</code> in {timeZone}. The jobs that
@@ -27,10 +27,10 @@ export function Repeats({ queue }: { readonly queue: string }): VNode | null {
     await repeats.reload();
   };
 
-  const removeButton = (repeat: Repeat): VNode => (
+  const removeButton = (repeat: RepeatRow): VNode => (
     <Button writes small icon="trash" label={`Remove the repeat ${repeat.id}`} onClick={() => remove(repeat)} />
   );
-  const columns: readonly Column<Repeat>[] = [
+  const columns: readonly Column<RepeatRow>[] = [
     { title: 'Repeat', cell: ({ id }) => <KeyText value={id} /> },
     { title: 'Pattern', cell: ({ pattern, timeZone }) => <span class="mono">{`${pattern} ${timeZone}`}</span> },
     { title: 'Value', needs: 'wide', cell: ({ json }) => <span class="mono muted">{json}</span> },
