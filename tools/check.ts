@@ -32,7 +32,7 @@ const shownToUsers = [
 const problems = [
   ...layoutProblems(),
   ...checkCommentWidth(programs, read),
-  ...checkReleaseNames(programs, manual, read),
+  ...checkReleaseNames(programs, pages, read),
   ...checkTypeNames(programs, read),
   ...checkCitedIds([...programs, ...manual], read),
   ...checkPackageCommands(shownToUsers, read),

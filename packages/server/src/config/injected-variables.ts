@@ -13,7 +13,7 @@ export function withoutInjected(
 }
 
 function isInjected(name: string, text: string, env: Readonly<Record<string, string | undefined>>): boolean {
-  if (!name.startsWith('QUORATE_')) return false;
+  if (!/^(?:QUORATE[_.]|SERVICE_RAFT_)/.test(name)) return false;
   // A user who guesses QUORATE_PORT gives a number, and must learn that it is no setting.
   if (name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(text)) return true;
 

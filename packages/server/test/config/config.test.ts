@@ -324,9 +324,12 @@ test('a misspelt variable that would leave a member alone or open is refused', (
   assert.equal(parse({ file: `${SEED_FILE}server_address=localhost:1\n` }).ok, false);
 });
 
-test("another program's escaped line end does not swallow the next line", () => {
-  const result = parse({ file: `${SEED_FILE}SEPARATOR="\\n"\nQUORATE_LOG_LEVEL=error\n` });
-  assert.equal(result.ok && result.config.logLevel, 'error');
+test("another program's escaped line end or quote does not swallow the next line", () => {
+  for (const value of ['"\\n"', '"{\n \\"a\\": 1\n}"', '"C:\\dir\\"']) {
+    const result = parse({ file: `${SEED_FILE}OTHER=${value}\nQUORATE_LOG_LEVEL=error\n` });
+    assert.equal(result.ok && result.config.logLevel, 'error', value);
+  }
+  assert.match(refused({ file: `${SEED_FILE}QUORATE_ROOT_PASSWORD="abc"#def\n` }).join(), /would cut/);
 });
 
 test('an unknown QUORATE_ variable is refused, unless it is empty', () => {

@@ -147,7 +147,7 @@ export class StateCopy extends EntrySink {
     this.hadAlarm = alarms.length < header.alarms.length;
 
     if (this.#isVerbatimCopy) {
-      // Copy the header verbatim: an earlier release may have encoded it differently.
+      // Copy the header verbatim: a stored snapshot may encode it differently.
       this.forward(source, start, end);
       return;
     }

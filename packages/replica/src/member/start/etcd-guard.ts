@@ -1,6 +1,6 @@
 /**
  * Keeps etcd out of a data directory. etcd looks only at the subdirectory `member`, and without one it would serve an
- * empty store. A plain file of that name makes etcd refuse to start. Earlier releases of Quorate ignore the file.
+ * empty store. A plain file of that name makes etcd refuse to start.
  */
 import { statSync, writeFileSync } from 'node:fs';
 
