@@ -81,8 +81,11 @@ export function firstTimeAfter(pattern: string, timeZone: string, dateMs: number
   const nextMs = timeAfter(pattern, timeZone, dateMs);
   if (typeof nextMs === 'number') return nextMs;
   if (nextMs === undefined) throw invalid(`the schedule "${pattern}" does not match any future time`);
-  // The library's own error says what is wrong.
-  if (nextMs === INVALID) parseCron(pattern, timeZone);
+  // The library's own error says what is wrong with a pattern.
+  if (nextMs === INVALID) {
+    parseCron(pattern, 'UTC');
+    throw invalid(`unknown timeZone "${truncateText(timeZone)}": write a name such as Europe/London`);
+  }
   throw invalid(`invalid schedule "${truncateText(pattern)}": ${nextMs}`);
 }
 

@@ -97,7 +97,7 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
   const pending = parts.filter(({ state }) => state === 'pending').length;
   const fields = {
     id: job.id,
-    state: job.state,
+    state: job.waitsForParts ? 'awaits parts' : job.state,
     priority: job.priority,
     group: job.group,
     failures: job.attempts === undefined ? job.failures : `${job.failures} of ${job.attempts}`,

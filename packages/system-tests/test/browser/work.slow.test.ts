@@ -317,7 +317,10 @@ browserTest(
     const page = await open('queues?name=flows/books&job=book');
     await page.getByLabel('Details').getByText('2 of its 3 parts').waitFor();
     await page.getByRole('table', { name: 'Parts' }).getByRole('row', { name: 'first Removed' }).waitFor();
-    await page.getByRole('table', { name: 'Repeats' }).getByText('0 8 * * MON Europe/Berlin').waitFor();
+    await page
+      .getByRole('table', { name: 'Repeats' })
+      .getByRole('row', { name: '0 8 * * MON Europe/Berlin' })
+      .waitFor();
     await assertNoMarkup(page);
     await screenshot(page, 'parts-and-repeats');
 

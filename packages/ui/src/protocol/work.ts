@@ -99,7 +99,8 @@ export interface RepeatRow {
   /** The beginning of the value's JSON. */
   readonly json: string;
   readonly nextAt: number;
-  readonly lastAt?: number | undefined;
+  /** Whether that time has passed by more than a few seconds, by the member's clock. */
+  readonly isOverdue: boolean;
 }
 
 export interface JobGroup {
@@ -280,7 +281,7 @@ export type WorkCalls = {
   };
   repeats: { request: { queue: string; after?: string | undefined }; response: Paged<RepeatRow> };
   /** Fails with `conflict` if the repeat is no longer as the request describes it. */
-  'repeat/remove': { request: Omit<RepeatRow, 'nextAt' | 'lastAt'> & { queue: string }; response: EmptyObject };
+  'repeat/remove': { request: Omit<RepeatRow, 'nextAt' | 'isOverdue'> & { queue: string }; response: EmptyObject };
   /** `once` is also the default of `id`. */
   'job/add': {
     request: {

@@ -26,7 +26,7 @@ import {
 import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js';
 import { CompletionWrites } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
-import { CRASHED_MESSAGE, jobIn, type QueueKeys, type StoredJob } from './keys.js';
+import { CRASHED_MESSAGE, jobIn, type PartLink, QueueKeys, type StoredJob } from './keys.js';
 import type { JobHandler, JobWithParts, QueueSettings, WorkOptions } from './options.js';
 import { endLostPartOperations, forHandler, type JobPart, partEndOf, readParts, waitAgainOperation } from './parts.js';
 import { recordOf } from './results.js';
@@ -54,6 +54,8 @@ interface HandlerResult {
 
 /** Depth to which the causes of an error are searched for an abort. */
 const CAUSES_MAX = 8;
+/** Shortest pause in milliseconds for a part whose worker lacks a permission. */
+const DENIED_DELAY_MS = 10_000;
 const NO_PARTS: readonly JobPart[] = Object.freeze([]);
 
 export class Attempt<Type> {
@@ -91,6 +93,7 @@ export class Attempt<Type> {
     const { store, claims } = this.#worker;
     const { crashes } = this.claim;
     const job = this.#job;
+    if (job.parent !== undefined && !(await this.#mayEndPart(job.parent))) return;
     if (job.parts !== undefined && !(await this.#loadParts(job.parts))) return;
     if (hasUsedAllAttempts(job, crashes, this.#attemptsMax)) {
       const message = crashes.wasAlone || job.failures === 0 ? CRASHED_MESSAGE : (job.error ?? CRASHED_MESSAGE);
@@ -102,6 +105,16 @@ export class Attempt<Type> {
     );
     const isRecorded = await store.running(recording);
     if (!isRecorded) await claims.release(this.claim);
+  }
+
+  /** Postpones a part whose end the worker's user may not record, because each attempt would repeat its work. */
+  async #mayEndPart({ queue: parent }: PartLink): Promise<boolean> {
+    const { queue, claims } = this.#worker;
+    if (await claims.mayWrite(new QueueKeys(parent), this.claim.lease.signal)) return true;
+    const reason = `the job is a part of a job in ${parent}, so its worker needs READ and WRITE on ${parent}/`;
+    this.#worker.onUnexpectedError(new StoreError('permission-denied', 'denied', reason), this.claim.id);
+    await claims.release(this.claim, Math.max(queue.retryAfterMs, DENIED_DELAY_MS), reason);
+    return false;
   }
 
   /** Reads how the job's parts have ended. Ends the claim and returns false if the handler cannot start. */
@@ -119,8 +132,7 @@ export class Attempt<Type> {
     } else if (isPending) {
       // A user may run a job without a permission on the queues of its parts. The next check then tries again.
       await commit(store, [], endLostPartOperations(keys, id, parts), [], call).catch(() => {});
-      const ageMs = store.clock.dateMs() - (this.#job.addedAt ?? 0);
-      await claims.putBack(claim, [waitAgainOperation(keys, id, count, ageMs)]);
+      await claims.putBack(claim, [waitAgainOperation(keys, id, count)]);
     } else this.#parts = parts.map(forHandler);
     return this.#parts !== NO_PARTS;
   }

@@ -86,6 +86,8 @@ export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepM
 const WARNING_INTERVAL_MS = 60_000;
 /** Milliseconds by which the keys of a failed job's parts outlast that job, whose write may have to wait. */
 const PARTS_MARGIN_MS = 60_000;
+/** Bytes above the quota that the results of parts may take: half of the space that is reserved for workers. */
+const PARTS_RESERVE_BYTES = 2 * 1024 * 1024;
 
 export class Claims {
   /** For each running job, the callbacks that choose and receive the job to run after it. */
@@ -102,6 +104,8 @@ export class Claims {
   readonly #queue: Omit<QueueSettings<never>, 'codec'>;
   readonly #isNotPaused: Condition;
   readonly #excused = new WeakSet<Claim>();
+  /** The queues of parents for which mayWrite() has not failed. */
+  readonly #writableQueues = new Map<string, Promise<boolean>>();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: BasicStore, queue: Omit<QueueSettings<never>, 'codec'>) {
@@ -109,6 +113,29 @@ export class Claims {
     this.#keys = queue.keys;
     this.#queue = queue;
     this.#isNotPaused = when.absent(queue.keys.paused);
+  }
+
+  /** Whether the user may record the end of a part in this queue. The store checks a write that it never runs. */
+  mayWrite(keys: QueueKeys, signal: AbortSignal): Promise<boolean> {
+    const names = [keys.part('', 0), keys.of('delays', '')];
+    const never = names.map((name) => when.version(name, '<', 0));
+    const ask = (): Promise<unknown> =>
+      commit(
+        this.#store,
+        never,
+        names.map((name) => op.delete(name)),
+      );
+    const known =
+      this.#writableQueues.get(keys.name) ??
+      this.withRetries(signal, ask).then(
+        () => true,
+        (error: unknown) => {
+          this.#writableQueues.delete(keys.name);
+          return !(error instanceof StoreError) || error.kind !== 'denied';
+        },
+      );
+    this.#writableQueues.set(keys.name, known);
+    return known;
   }
 
   /** Reads a claim whose response was lost. Returns undefined unless the job has a claim with this lease. */
@@ -212,7 +239,13 @@ export class Claims {
         const finishing = this.#finishOperations({ ...done, resultRecord }, lease, next);
         const own = [...finishing, op.delete(this.#postponedKey(claim)), ...endPartOperations(done.partEnd)];
         const all = [...operations, ...own, ...claimOperations];
-        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || takesSpace({ ...done, resultRecord }));
+        const success = [op.txn(conditions, all)];
+        return this.#write(compare, success, mayNeedSpace || takesSpace({ ...done, resultRecord })).catch(
+          async (error: unknown) => {
+            if (!isStoreFull(error) || mayNeedSpace || resultRecord || !(await this.#fitsReserve(done))) throw error;
+            return await commit(this.#store, compare, success);
+          },
+        );
       });
     };
 
@@ -380,6 +413,18 @@ export class Claims {
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
     return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, withIdleTimeout({}));
+  }
+
+  /**
+   * Whether the result of a part may use the store's reserved space. Only the end of all its parts lets a parent free
+   * their space, so a store that is full of parts could otherwise never drain.
+   */
+  async #fitsReserve({ partEnd }: DoneJob): Promise<boolean> {
+    const quota = await BasicStore.backendOf(this.#store)
+      .quota?.({})
+      .catch(() => undefined);
+    if (quota === undefined || partEnd === undefined) return false;
+    return quota.bytesUsed - (quota.historyBytes ?? 0) + partEnd.record.length < quota.bytesMax + PARTS_RESERVE_BYTES;
   }
 
   #warn(what: string, error: StoreError): void {

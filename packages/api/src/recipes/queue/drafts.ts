@@ -37,7 +37,6 @@ export function draftOf(keys: QueueKeys, json: string, settings: JobSettings, fa
   const parts = settings.parts?.map((operation, index) => {
     const part = (operation as { readonly [DRAFT]?: JobDraft } | undefined)?.[DRAFT];
     if (part === undefined) throw invalid(`parts[${index}] must be the result of \`await queue.prepare(value)\``);
-    if (part.addedWith !== undefined && part.addedWith !== keys.of('jobs', id)) throw usedTwice(part);
     return part;
   });
 
@@ -68,9 +67,10 @@ export function operationOf(store: BasicStore, draft: JobDraft): Operation {
   return Object.defineProperty(operation, DRAFT, { value: draft });
 }
 
-export function prepareJob(store: BasicStore, draft: JobDraft): PreparedJob {
+/** `used` collects the parts of all jobs that one call adds. */
+export function prepareJob(store: BasicStore, draft: JobDraft, used?: Set<JobDraft>): PreparedJob {
   // The parts come first, so that they are before their parent if they share its group.
-  const parts = draft.size === 0 ? [] : [op.txn([], nested(partOperations(store, draft)))];
+  const parts = draft.size === 0 ? [] : [op.txn([], nested(partOperations(store, draft, used)))];
   const job = prepareOne(store, draft, undefined);
   return parts.length === 0 ? job : { ...job, success: [...job.success, ...parts] };
 }
@@ -109,15 +109,19 @@ function linkedPartsOf(
   return found;
 }
 
-function partOperations(store: BasicStore, root: JobDraft): readonly Operation[] {
+function partOperations(store: BasicStore, root: JobDraft, used = new Set<JobDraft>()): readonly Operation[] {
   const linked = linkedPartsOf(root);
-  const seen = new Set([root.keys.of('jobs', root.id)]);
+  const rootKey = root.keys.of('jobs', root.id);
+  const seen = new Set([rootKey]);
   for (const [part] of linked) {
-    if (seen.size === seen.add(part.keys.of('jobs', part.id)).size) throw usedTwice(part);
+    const key = part.keys.of('jobs', part.id);
+    if (seen.has(key) || used.has(part) || (part.addedWith ?? rootKey) !== rootKey) throw usedTwice(part);
+    seen.add(key);
+    used.add(part);
   }
 
   // A false condition would only skip some parts. The refusal makes the caller's whole transaction fail instead.
-  const refused = [refusal(root.keys.of('jobs', root.id), ID_TAKEN)];
+  const refused = [refusal(rootKey, ID_TAKEN)];
   return Array.from({ length: Math.ceil(linked.length / CHECKED_TOGETHER) }, (_, at) => {
     const some = linked.slice(at * CHECKED_TOGETHER, (at + 1) * CHECKED_TOGETHER);
     const writes = some.flatMap(([part, link]) => [
@@ -137,8 +141,8 @@ function freeIdConditions({ keys, id, settings }: JobDraft): readonly Condition[
 }
 
 /** Notes that a job has been added, so that no other job can use its parts. */
-export function markAdded({ keys, id, parts = [] }: JobDraft): void {
-  for (const part of parts) part.addedWith = keys.of('jobs', id);
+export function markAdded(root: JobDraft): void {
+  if (root.size > 0) for (const [part] of linkedPartsOf(root)) part.addedWith = root.keys.of('jobs', root.id);
 }
 
 /** Replaces the store's refusal of a part's id with an error that names the id. Returns any other error as it is. */

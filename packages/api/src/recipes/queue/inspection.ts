@@ -22,7 +22,7 @@ import {
   stackOf,
   textOfJob,
 } from './keys.js';
-import { WAITS_FOR_PARTS } from './parts.js';
+import { haveEnded, WAITS_FOR_PARTS } from './parts.js';
 import type { QueueWorker } from './worker-lease.js';
 
 /** A job that is done is deleted, unless its queue has `keepDoneMs`. */
@@ -93,7 +93,7 @@ export interface QueuedJob<Type> {
   readonly plannedAt?: number;
   /** Number of the job's parts, if it has any. `queue.parts()` lists them. */
   readonly parts?: number;
-  /** True if the job is delayed until its parts have ended. It then has no `dueAt`. */
+  /** True if the job cannot start before its parts have ended. It then has no `dueAt`. */
   readonly waitsForParts?: true;
   /** The job of which this job is a part. */
   readonly parent?: { readonly queue: string; readonly id: string };
@@ -177,6 +177,17 @@ export async function jobOf<Type>(
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
 
+  // The delay of a parent also ends for a check of its parts, which may have to wait for a worker.
+  const waitsForParts =
+    state === 'waiting' && parts !== undefined
+      ? !(
+          await store
+            .txn()
+            .when(haveEnded(keys, id, 0, parts))
+            .commit(call)
+        ).succeeded
+      : state === 'delayed' && textOf((delay as KeyValue).value) === WAITS_FOR_PARTS;
+
   const optional = {
     group,
     attempts,
@@ -190,7 +201,7 @@ export async function jobOf<Type>(
     process: state === 'running' ? truncateText(textOf((claim as KeyValue).value)) : undefined,
     plannedAt,
     parts,
-    waitsForParts: (state === 'delayed' && textOf((delay as KeyValue).value) === WAITS_FOR_PARTS) || undefined,
+    waitsForParts: waitsForParts || undefined,
     parent: parent && { queue: parent.queue, id: parent.id },
   };
   return {

@@ -51,8 +51,8 @@ export interface PartEnd {
 }
 
 export const WAITS_FOR_PARTS = 'parts';
-/** Shortest and longest time in milliseconds between two checks of a parent's parts. */
-const [CHECK_MS_MIN, CHECK_MS_MAX] = [60_000, 3_600_000];
+/** Milliseconds between two checks of a parent's parts. The parent counts as ready until a worker has made the check. */
+const CHECK_MS = 3_600_000;
 /** The record of a part that has ended sorts after this text, and that of a pending part before it. */
 const ENDED = '{"s';
 /** Maximum operations in one level of a nested transaction. etcd allows 128 for all levels together. */
@@ -145,19 +145,18 @@ function wakeOperation(links: readonly PartLink[]): Operation {
   );
 }
 
-function haveEnded(keys: QueueKeys, id: string, from: number, to: number): Condition {
+/** Returns the condition that the parts from the index `from` up to `to` have ended. */
+export function haveEnded(keys: QueueKeys, id: string, from: number, to: number): Condition {
   return when.value({ from: keys.part(id, from), to: keys.part(id, to) }, '>', ENDED);
 }
 
-/** Returns the operation that delays a parent. The checks become rarer as the parent grows older. */
-export function waitOperation(keys: QueueKeys, id: string, ageMs = 0): Operation {
-  const ttlMs = Math.min(Math.max(CHECK_MS_MIN, Math.ceil(ageMs)), CHECK_MS_MAX);
-  return op.put(keys.of('delays', id), WAITS_FOR_PARTS, { ttlMs });
+export function waitOperation(keys: QueueKeys, id: string): Operation {
+  return op.put(keys.of('delays', id), WAITS_FOR_PARTS, { ttlMs: CHECK_MS });
 }
 
 /** Like waitOperation(), unless the last part has ended since the worker read the parts. */
-export function waitAgainOperation(keys: QueueKeys, id: string, count: number, ageMs: number): Operation {
-  return op.txn([haveEnded(keys, id, 0, count)], [], [waitOperation(keys, id, ageMs)]);
+export function waitAgainOperation(keys: QueueKeys, id: string, count: number): Operation {
+  return op.txn([haveEnded(keys, id, 0, count)], [], [waitOperation(keys, id)]);
 }
 
 /** Returns the operations that record each pending part as removed if its job is gone. */

@@ -213,7 +213,9 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     const checked = checks.optionsOf('prepare', options, ADD_CHECKS);
     const adding = operationOf(this.#store, this.#draft(await this.#encode('the value', value), checked));
     await register(this.#store, this.#keys.name, boundsOf(checked));
-    return checked.id === undefined ? withMarkerKey(this.#keys.of('jobs', ''), adding) : adding;
+    // The job, or any of its parts, may have a random id.
+    const mayBeRandom = checked.id === undefined || Boolean(checked.parts?.length);
+    return mayBeRandom ? withMarkerKey(this.#keys.of('jobs', checked.id ?? ''), adding) : adding;
   }
 
   /**
@@ -407,7 +409,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     write: (jobs: readonly PreparedJob[]) => Promise<readonly AddResult[]>,
   ): Promise<readonly AddResult[]> {
     try {
-      const results = await write(drafts.map((draft) => prepareJob(this.#store, draft)));
+      const used = new Set<JobDraft>();
+      const results = await write(drafts.map((draft) => prepareJob(this.#store, draft, used)));
       for (const [at, { added }] of results.entries()) if (added) markAdded(drafts[at] as JobDraft);
       return results;
     } catch (error) {

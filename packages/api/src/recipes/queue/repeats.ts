@@ -74,6 +74,8 @@ export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
 
 /** Pause in milliseconds after a worker could not add a run. */
 const RETRY_MS = 10_000;
+/** Milliseconds by which the clocks of two processes may differ before a stored time counts as wrong. */
+const CLOCK_SKEW_MS_MAX = 60_000;
 
 /** Only a program with repeats loads the cron library. */
 let cron: Promise<typeof Cron> | undefined;
@@ -110,14 +112,16 @@ export async function setRepeat(
   // A worker that is adding a run of the earlier plan loses its claim, and so adds none.
   const claimKeys = [keys.of('claims', id), keys.marker('alone', id), keys.marker('shared', id)];
 
-  for (let found: KeyValue | undefined; ; ) {
+  // The read comes first, so that storing the same plan again needs no write, which a full store would refuse.
+  for (let found = await store.kv.get(at, remaining()); ; ) {
     const stored = found && unparsedJobIn(found.value);
     const { nextAt: dueAt, lastAt, ...earlier } = stored?.repeat ?? {};
     if (stored?.value === json && JSON.stringify(earlier) === JSON.stringify(settings)) break;
 
     // A run that is due keeps its time if only the value or an option changes.
     const keepsTimes = stored?.repeat?.pattern === pattern && stored.repeat.timeZone === timeZone;
-    const afterMs = Math.max(store.clock.dateMs(), lastAt ?? 0);
+    const nowMs = store.clock.dateMs();
+    const afterMs = Math.max(nowMs, Math.min(lastAt ?? 0, nowMs + CLOCK_SKEW_MS_MAX));
     const nextAt = keepsTimes ? (dueAt as number) : firstTimeAfter(pattern, timeZone, afterMs);
     const success = writeOperations(store, keys, id, json, { ...settings, nextAt, lastAt });
     if (found !== undefined) success.push(...claimKeys.map((key) => op.delete(key)));
@@ -141,7 +145,15 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
 
   // The store's clock ends the delay, and this worker's clock may be behind. An import may have dropped the delay.
   const nowMs = store.clock.dateMs();
-  if (plannedAt > nowMs) return await claims.putBack(claim, delayOperations(store, keys, id, plannedAt - nowMs));
+  if (plannedAt > nowMs) {
+    // A process whose clock is far ahead may have stored a time that skips many runs.
+    const latestAt = timeAfter(pattern, timeZone, nowMs + CLOCK_SKEW_MS_MAX);
+    const isWrong = typeof latestAt === 'number' && plannedAt > latestAt;
+    const waiting = isWrong
+      ? writeOperations(store, keys, id, json, { ...repeat, nextAt: latestAt, lastAt: undefined })
+      : delayOperations(store, keys, id, plannedAt - nowMs);
+    return await claims.putBack(claim, waiting);
+  }
 
   const later = delayOperations(store, keys, id, RETRY_MS);
   const nextAt = timeAfter(pattern, timeZone, nowMs);

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Operation, op, type Queue, type Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { TestStore, testStore } from '@quorate/replica/test-store';
+import { userWorld } from '@quorate/testkit';
 import { wait } from './fleet.js';
 import { keysLeft, prepareAll } from './parts.js';
 
@@ -182,6 +183,74 @@ test('remove() also removes the parts that can still run, and theirs', async () 
   assert.deepEqual(await keysLeft(store, 'books', 'pages'), []);
 });
 
+test("remove() spares a job that only has a part's id, and removes the retried part of a failed job", async () => {
+  const store = testStore();
+  const [pages, books] = [store.queue('pages', { attempts: 1 }), store.queue('books', { attempts: 1 })];
+  await books.add(0, { id: 'book', parts: [await pages.prepare('part', { id: 'page' })] });
+  await pages.destroy();
+  await pages.add('unrelated', { id: 'page' });
+  await books.remove('book');
+  assert.equal((await pages.get('page'))?.value, 'unrelated');
+
+  await books.add(0, { id: 'book', parts: [await pages.prepare('part', { id: 'torn' })] });
+  for (const queue of [pages, books]) void queue.work(() => assert.fail(), QUIET);
+  await store.clock.advance(100);
+  await pages.pause();
+  await pages.retry('torn');
+  await books.remove('book');
+  assert.equal(await pages.get('torn'), undefined);
+});
+
+test('a transaction with once is applied once, although the parts of its job have random ids', async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  for (let round = 0; round < 2; round++) {
+    const adding = await queue.prepare(0, { id: 'export', parts: [await queue.prepare(1)] });
+    await store.txn().do(op.increment('charged'), adding).commit({ once: 'request' });
+  }
+  assert.equal(String((await store.kv.get('charged'))?.value), '1');
+});
+
+test('a job says that it waits for its parts, also while its check waits for a worker', async () => {
+  const store = testStore();
+  const books = store.queue('books');
+  const { id } = await books.add(0, { parts: [await store.queue('pages').prepare(0)] });
+  await store.clock.advance(HOUR_MS - 1_000);
+  assert.equal((await books.counts()).ready, 0);
+  await store.clock.advance(2_000);
+  assert.equal((await books.get(id))?.waitsForParts, true);
+});
+
+test('a store that is full of parts drains, although their results take more space', async () => {
+  const store = testStore({ quotaBytes: 100_000 });
+  const queue = store.queue<number>('q');
+  let done = 0;
+  await queue.pause();
+  void queue.work(({ parts }) => (parts.length === 0 ? 'x'.repeat(1_000) : void done++), { parallel: 4 });
+  let added = 0;
+  await assert.rejects(
+    async () => {
+      for (; ; added++) await queue.add(0, { parts: await prepareAll(queue, 5) });
+    },
+    { code: 'no-space' },
+  );
+  await queue.resume();
+  await store.clock.advance(60_000);
+  assert.ok(added > 10 && done === added, `${done} of ${added}`);
+});
+
+test("a worker that may not write the parent's queue postpones a part, and does not run it", async () => {
+  const store = new TestStore(userWorld([{ key: 'pages/', rangeEnd: 'pages0' }]), {});
+  const pages = store.queue('pages');
+  const parent = { queue: 'books', id: 'book', index: 0, count: 1 };
+  await store.kv.put('pages/jobs/page', JSON.stringify({ value: 0, failures: 0, parent }));
+  void pages.work(() => assert.fail(), QUIET);
+  await store.clock.advance(35_000);
+  const job = await pages.get('page');
+  assert.deepEqual([job?.state, job?.failures], ['delayed', 0]);
+  assert.match(job?.error ?? '', /needs READ and WRITE on books\//);
+});
+
 test('destroy() leaves no key, and a parent in another queue learns of it at its next check', async () => {
   const store = testStore();
   const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
@@ -234,7 +303,8 @@ test('wrong parts are refused, and nothing is written', async () => {
   const store = testStore();
   const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
   await pages.add(0, { id: 'taken' });
-  const [used, twice] = [await pages.prepare(0), await pages.prepare(0)];
+  const [deep, twice] = [await pages.prepare(0), await pages.prepare(0)];
+  const used = await pages.prepare(0, { parts: [deep] });
   await books.add(0, { id: 'first', parts: [used] });
   assert.equal((await books.add(0, { id: 'first', parts: [used] })).added, false);
   const taken = [...(await prepareAll(pages, 20)), await pages.prepare(0, { id: 'taken' })];
@@ -243,6 +313,7 @@ test('wrong parts are refused, and nothing is written', async () => {
     [[twice, twice], /used as a part twice/],
     [[twice, await pages.prepare(0, { parts: [twice] })], /used as a part twice/],
     [[used], /used as a part twice/],
+    [[deep], /used as a part twice/],
     [taken, /id is taken.*pages has.*'taken'/],
     [await prepareAll(pages, 2_001), /has 2001 parts.*allowed: 2000/],
     [[pages.prepare(0)], /parts\[0\] must be the result of `await queue.prepare/],
@@ -253,6 +324,7 @@ test('wrong parts are refused, and nothing is written', async () => {
   for (const [parts, message] of cases) {
     await assert.rejects(books.add(0, { parts: parts as Operation[] }), { kind: 'invalid', message });
   }
+  await assert.rejects(books.addMany([0, 1].map((value) => ({ value, parts: [twice] }))), /used as a part twice/);
   const adding = store.txn().do(op.put('order', ''), await books.prepare(0, { parts: taken }));
   await assert.rejects(adding.commit(), { kind: 'invalid', message: /id is taken, so nothing was written/ });
   assert.equal((await store.kv.range({ countOnly: true })).revision, revision);

@@ -118,6 +118,31 @@ test('a repeat whose delay is lost, as in an import, does not run early', async 
   assert.deepEqual(runs, ['a1']);
 });
 
+test('a time that a wrong clock has stored does not silence a repeat', async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  const ahead = store.another();
+  const { dateMs } = store.clock;
+  Object.assign(ahead.clock, { dateMs: () => dateMs.call(store.clock) + 720 * HOUR_MS });
+  await ahead.queue('q').repeat('r', EACH_MINUTE);
+  assert.ok(((await queue.repeats())[0]?.nextAt ?? 0) > START_MS + 720 * HOUR_MS);
+  const runs = recordRuns(queue);
+  await store.clock.advance(4.5 * MINUTE_MS);
+  assert.deepEqual(runs, ['a3', 'a4']);
+});
+
+test('the same plan can be stored again in a full store', async () => {
+  const store = testStore({ quotaBytes: 10_000 });
+  await store.queue('q').repeat('r', EACH_MINUTE);
+  await assert.rejects(
+    async () => {
+      for (let key = 0; ; key++) await store.kv.put(String(key), 'x'.repeat(100));
+    },
+    { code: 'no-space' },
+  );
+  await store.queue('q').repeat('r', EACH_MINUTE);
+});
+
 test('waiting repeats cause no write', async () => {
   const store = testStore();
   const queue = store.queue('q');
@@ -138,7 +163,7 @@ test('a wrong plan is refused, and nothing is written', async () => {
     [{ pattern: '0 0 30 2 *' }, /does not match any future time/],
     [{ pattern: '0 3 * * ? *' }, /has "\?" as its hour or month/],
     [{ pattern: undefined }, /pattern/],
-    [{ timeZone: 'Europe/Bärlin' }, /Europe\/Bärlin/],
+    [{ timeZone: 'Europe/Bärlin' }, /^unknown timeZone "Europe\/Bärlin"/],
     [{ timeZone: 'CST' }, /ambiguous/],
     [{ value: undefined }, /the value/],
     [{ value: 'x'.repeat(70_000) }, /too large; allowed: 65536 bytes/],

@@ -9,11 +9,20 @@ import { boundedStore } from './bounded-store.js';
 import { PAGE_ROWS } from './pages.js';
 import { PREVIEW_CHARS, READ_BYTES_MAX } from './queues.js';
 
+const OVERDUE_MS = 5_000;
+
 function rowOf(keys: QueueKeys, found: Parameters<typeof repeatIn>[1]): RepeatRow | undefined {
   const repeat = repeatIn<string>(keys, found, unparsedJobIn);
   if (repeat === undefined) return undefined;
-  const { id, pattern, timeZone, nextAt, lastAt, value } = repeat;
-  return { id, pattern, timeZone, nextAt, lastAt, json: truncateText(value, PREVIEW_CHARS) };
+  const { id, pattern, timeZone, nextAt, value } = repeat;
+  return {
+    id,
+    pattern,
+    timeZone,
+    nextAt,
+    isOverdue: nextAt + OVERDUE_MS < Date.now(),
+    json: truncateText(value, PREVIEW_CHARS),
+  };
 }
 
 export async function listRepeats(

@@ -77,16 +77,27 @@ function JobLink({ queue, id }: Pick<PartRow, 'queue' | 'id'>): VNode {
   );
 }
 
-const PART_LABELS = { pending: 'Pending', done: 'Done', failed: 'Failed', removed: 'Removed' } as const;
+const PART_STATES = {
+  pending: <Status>Pending</Status>,
+  done: <Status tone="ok">Done</Status>,
+  failed: <Status tone="bad">Failed</Status>,
+  removed: <Status tone="warn">Removed</Status>,
+} as const;
 const PART_COLUMNS: readonly Column<PartRow>[] = [
   { title: 'Part', cell: (part) => <JobLink {...part} /> },
-  { title: 'State', width: 96, cell: ({ state, error }) => <span title={error}>{PART_LABELS[state]}</span> },
+  { title: 'State', width: 104, cell: ({ state }) => PART_STATES[state] },
+  { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> },
 ];
 
 function Parts({ parts: { rows }, count }: { readonly parts: JobParts; readonly count: number }): VNode {
   return (
     <Section title="Parts" summary={count > rows.length ? `${rows.length} of ${formatNumber(count)}` : undefined}>
-      <Table label="Parts" columns={PART_COLUMNS} rows={rows} rowKey={({ queue, id }) => `${queue}/jobs/${id}`} />
+      <Table
+        label="Parts"
+        columns={PART_COLUMNS.slice(0, rows.some(({ error }) => error) ? 3 : 2)}
+        rows={rows}
+        rowKey={({ queue, id }) => `${queue}/jobs/${id}`}
+      />
     </Section>
   );
 }
@@ -128,9 +139,9 @@ function Details(props: {
           <ErrorText text={job.error} />
         </Section>
       )}
-      {parts && <Parts parts={parts} count={job.parts ?? 0} />}
       {job.result && <Json title="Result" {...job.result} />}
       <Json title="Value" json={job.json} bytes={job.bytes} />
+      {parts && <Parts parts={parts} count={job.parts ?? 0} />}
       {job.stack !== undefined && (
         <Section title="Stack trace">
           <Code text={job.stack} />
@@ -178,7 +189,8 @@ export function JobPanel(props: {
       call('job/change', { queue, id, change, seenRevision }),
     );
     const rest = change !== 'remove' && obstacle ? ` The job still waits for ${obstacle}.` : '';
-    toast(SUCCESS_MESSAGES[change] + rest);
+    const isCheck = change === 'promote' && shown?.waitsForParts;
+    toast(isCheck ? 'A worker will check whether the pending parts still exist.' : SUCCESS_MESSAGES[change] + rest);
     await Promise.all([found.reload(), onChange()]);
   };
 
@@ -195,9 +207,9 @@ export function JobPanel(props: {
           Retry
         </Button>
       )}
-      {state === 'delayed' && !shown?.waitsForParts && (
+      {state === 'delayed' && (
         <Button writes kind="primary" icon="play" onClick={() => apply('promote')}>
-          Run now
+          {shown?.waitsForParts ? 'Check its parts' : 'Run now'}
         </Button>
       )}
       <Button writes icon="trash" onClick={remove}>

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
-import { Button, type Column, confirm, KeyText, Section, Table, Time, toast } from '../../kit/index.js';
+import { Button, type Column, confirm, KeyText, Notice, Section, Table, Time, toast } from '../../kit/index.js';
 import type { RepeatRow } from '../../protocol/work.js';
 import { LIST_POLLING, timeWidth } from './parts.js';
 
@@ -32,7 +32,8 @@ export function Repeats({ queue }: { readonly queue: string }): VNode | null {
   );
   const columns: readonly Column<RepeatRow>[] = [
     { title: 'Repeat', cell: ({ id }) => <KeyText value={id} /> },
-    { title: 'Pattern', cell: ({ pattern, timeZone }) => <span class="mono">{`${pattern} ${timeZone}`}</span> },
+    { title: 'Pattern', cell: ({ pattern }) => <span class="mono">{pattern}</span> },
+    { title: 'Time zone', cell: ({ timeZone }) => <span title={timeZone}>{timeZone}</span> },
     { title: 'Value', needs: 'wide', cell: ({ json }) => <span class="mono muted">{json}</span> },
     { title: 'Next job', kind: 'number', width: timeWidth(), needs: 'medium', cell: (row) => <Time at={row.nextAt} /> },
     { title: 'Actions', kind: 'actions', width: 56, cell: removeButton },
@@ -51,6 +52,11 @@ export function Repeats({ queue }: { readonly queue: string }): VNode | null {
 
   return (
     <Section title="Repeats" summary={formatNumber(total)}>
+      {rows.some(({ isOverdue }) => isOverdue) && (
+        <Notice tone="warn" title="A repeat is overdue.">
+          Its job is added once the queue has a free worker, and is not paused.
+        </Notice>
+      )}
       <Table label="Repeats" columns={columns} rows={rows} rowKey={({ id }) => id} footer={footer} empty={footer} />
     </Section>
   );
