@@ -112,7 +112,7 @@ export class Attempt<Type> {
     const { queue, claims } = this.#worker;
     if (await claims.mayWrite(new QueueKeys(parent), this.claim.lease.signal)) return true;
     const reason = `the job is a part of a job in ${parent}, so its worker needs READ and WRITE on ${parent}/`;
-    this.#worker.onUnexpectedError(new StoreError('permission-denied', 'denied', reason), this.claim.id);
+    this.#worker.onUnexpectedError(new StoreError('permission-denied', 'rejected', reason), this.claim.id);
     await claims.release(this.claim, Math.max(queue.retryAfterMs, DENIED_DELAY_MS), reason);
     return false;
   }
