@@ -122,8 +122,7 @@ test('a time that a wrong clock has stored does not silence a repeat', async () 
   const store = testStore();
   const queue = store.queue('q');
   const ahead = store.another();
-  const { dateMs } = store.clock;
-  Object.assign(ahead.clock, { dateMs: () => dateMs.call(store.clock) + 720 * HOUR_MS });
+  Object.assign(ahead.clock, { dateMs: () => store.clock.dateMs() + 720 * HOUR_MS });
   await ahead.queue('q').repeat('r', EACH_MINUTE);
   assert.ok(((await queue.repeats())[0]?.nextAt ?? 0) > START_MS + 720 * HOUR_MS);
   const runs = recordRuns(queue);
