@@ -46,6 +46,15 @@ export function testExpiries(opened: () => Opened): void {
     await waitUntil(async () => (await kv.ttl('app/expiry/brief')) === undefined);
   });
 
+  test("a release deletes the lock's key after expire() has made it permanent", async () => {
+    const { store } = opened();
+    const lock = await store.lock('app/expiry/lock');
+    const { key } = lock;
+    await store.kv.expire(key, Infinity);
+    await lock.release();
+    assert.equal(await store.kv.get(key), undefined);
+  });
+
   test('expire() refuses a time that is not a positive number', async () => {
     for (const ttlMs of [0, -1, Number.NaN, '5', undefined]) {
       await assert.rejects(opened().store.kv.expire('app/expiry/7', ttlMs as never), {

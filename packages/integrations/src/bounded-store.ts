@@ -1,5 +1,5 @@
 /** The keys of an adapter with `bytesMax`, which evicts the oldest of them. */
-import type { Bytes, Store } from '@quorate/api';
+import type { Bytes, Store, StoreError } from '@quorate/api';
 import { BoundedEntries } from '@quorate/api/internal';
 import { PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { EXTENT } from './waiting-calls.js';
@@ -19,7 +19,13 @@ export class BoundedStore extends PrefixedStore {
   override set(key: string, value: Bytes, ttlMs: number = Infinity): Promise<unknown> {
     if (ttlMs <= 0) return this.delete(key);
     const send = (): Promise<boolean> =>
-      this.write((store) => this.#entriesIn(store).put(key, value, ttlOptions(ttlMs)));
+      this.write((store) => this.#entriesIn(store).put(key, value, ttlOptions(ttlMs))).catch(async (error: unknown) => {
+        // The previous value is outdated, and a cache may drop any entry.
+        if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') {
+          await this.write((store) => this.#entriesIn(store).delete(key));
+        }
+        throw error;
+      });
     return this.order.write(key, { extent: EXTENT.all, value, send });
   }
 

@@ -83,12 +83,13 @@ export class KeyvStore {
     try {
       await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
     } catch (error) {
-      // Keyv swallows the error. The old value is not deleted, because Keyv may be its only storage.
+      // Keyv swallows the error. Without `bytesMax`, the old value stays, because Keyv may be its only storage.
       if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large' && !this.#hasWarnedOfSize) {
         this.#hasWarnedOfSize = true;
         // The warning omits the key, which may be a session id.
         const problem = `a value is too large to store (${Buffer.byteLength(value)} bytes)`;
-        process.emitWarning(`${problem}, so any previous value remains: compress or split the new value`, {
+        const fate = this.#keys instanceof BoundedStore ? 'was deleted' : 'remains';
+        process.emitWarning(`${problem}, so any previous value ${fate}: compress or split the new value`, {
           code: 'QUORATE_KEYV',
         });
       }

@@ -1,11 +1,13 @@
 /**
  * Web sessions as JSON, one key each. A key expires with its session's cookie.
  *
- * A request that only extends a session renews the key's lease. The stored `cookie.expires` then falls behind, so a
- * read takes the expiry from the lease.
+ * A request that only extends a session renews the key's lease, if that lease follows real time. The stored
+ * `cookie.expires` then falls behind, so a read near that expiry asks the lease. Once half of the stored time is over,
+ * the session is written again, so the reads of an active session never need to ask.
  */
-import { op, type Store, when } from '@quorate/api';
+import { op, type Store, type TimeToLive, when } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
+import { BasicStore } from '@quorate/api/internal';
 import { ADAPTER_CHECKS, type AdapterOptions, type Created, PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -24,8 +26,7 @@ export interface StoredSession {
 /** The facts about a stored session that decide whether a renewal of its lease can replace a write. */
 interface Renewable {
   readonly lease: bigint;
-  /** The lease's full time in seconds, if a read has asked for it. */
-  readonly grantedSeconds?: number | undefined;
+  readonly storedExpires: StoredSession['cookie']['expires'];
   /** The result of withoutExpiry() for the stored cookie. */
   readonly cookie: string;
 }
@@ -34,8 +35,13 @@ type Change<Session> = (stored: Session) => Session | undefined;
 
 const OPTIONS: OptionChecks<SessionStoreOptions> = { ...ADAPTER_CHECKS, ttlMs: checks.ttlMs(1) };
 const DAY_MS = 86_400_000;
-/** Milliseconds by which a lease must outlast the stored cookie to count as renewed. Leases report whole seconds. */
+/** Milliseconds by which a lease must outlast the stored cookie to count as renewed. A write takes some time. */
 const RENEWED_MS_MIN = 1_000;
+/** Milliseconds before the stored expiry from which a read asks the lease. A request may save what it has read. */
+const NEAR_EXPIRY_MS = 60_000;
+/** Milliseconds for which no unknown lease is looked up, after one could not be renewed. At etcd, none can. */
+const LOOKUP_PAUSE_MS = 60_000;
+const KNOWN_LEASES_MAX = 100_000;
 
 export class WebSessions<Session extends StoredSession> {
   readonly keys: PrefixedStore;
@@ -44,6 +50,9 @@ export class WebSessions<Session extends StoredSession> {
   readonly #ttlMs: number;
   /** The lease of each value that was read. Concurrent reads share a value. */
   readonly #leases = new WeakMap<object, bigint>();
+  /** The full seconds of leases that follow real time. */
+  readonly #knownLeases = new Map<bigint, number>();
+  #noLookupUntilMs = -Infinity;
 
   constructor(
     store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
@@ -62,7 +71,9 @@ export class WebSessions<Session extends StoredSession> {
     };
     const value = await (this.keys.order.readAfterWrites(id, read) ?? read());
     if (value === undefined) return null;
-    return await this.#restore(value.toString(), typeof value === 'string' ? undefined : this.#leases.get(value));
+    const session = JSON.parse(value.toString()) as Session;
+    await this.#restore(session, typeof value === 'string' ? undefined : this.#leases.get(value));
+    return session;
   }
 
   async set(id: string, session: Session): Promise<void> {
@@ -123,18 +134,19 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   async all(): Promise<Record<string, Session>> {
-    const all: [string, Session][] = [];
+    const all: { readonly id: string; readonly session: Session; readonly lease: bigint }[] = [];
     await this.keys.order.settled();
     for await (const { key, value, lease } of (await this.keys.store).kv.scan({ prefix: this.keys.prefix })) {
       try {
-        all.push([key.toString().slice(this.keys.prefix.length), await this.#restore(value.toString(), lease)]);
-      } catch (error) {
-        if (!(error instanceof SyntaxError)) throw error;
+        const session = JSON.parse(value.toString()) as Session;
+        all.push({ id: key.toString().slice(this.keys.prefix.length), session, lease });
+      } catch {
         // The key is not named, because a session's id is a secret.
         warn(new Error(`a key under ${this.keys.prefix} does not contain JSON and was omitted from the list`));
       }
     }
-    return Object.fromEntries(all);
+    await Promise.all(all.map(({ session, lease }) => this.#restore(session, lease)));
+    return Object.fromEntries(all.map(({ id, session }) => [id, session]));
   }
 
   async count(): Promise<number> {
@@ -142,33 +154,39 @@ export class WebSessions<Session extends StoredSession> {
     return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
   }
 
-  /** Parses a session, and gives its cookie the expiry of the latest renewal. */
-  async #restore(json: string, lease: bigint = 0n): Promise<Session> {
-    const session = JSON.parse(json) as Session;
+  /** Notes a session's lease. If the stored expiry is near, gives the cookie the expiry of the latest renewal. */
+  async #restore(session: Session, lease: bigint = 0n): Promise<void> {
     const cookie = (session as Partial<StoredSession> | null)?.cookie;
-    if (lease === 0n || !cookie) return session;
+    if (lease === 0n || !cookie) return;
+    this.loaded.set(session, { lease, storedExpires: cookie.expires, cookie: withoutExpiry(cookie) });
 
-    const time = cookie.expires ? await (await this.keys.store).leases.timeToLive(lease) : undefined;
-    this.loaded.set(session, { lease, grantedSeconds: time?.grantedSeconds, cookie: withoutExpiry(cookie) });
-    const leftMs = time && 1_000 * Math.min(time.remainingSeconds + 1, time.grantedSeconds);
-    if (leftMs && leftMs > this.#ttlMsOf(session) + RENEWED_MS_MIN) {
-      Object.assign(cookie, { expires: new Date(Date.now() + leftMs).toISOString() });
+    const lifetimeMs = (cookie as { readonly originalMaxAge?: number | null }).originalMaxAge ?? Infinity;
+    if (!cookie.expires || this.#ttlMsOf(session) > Math.min(NEAR_EXPIRY_MS, lifetimeMs / 2)) return;
+    const askedAtMs = Date.now();
+    const { ofKey, remainingSeconds } = await timeOf(await this.keys.store, lease);
+    const endMs = askedAtMs + 1_000 * remainingSeconds;
+    if (ofKey && endMs > new Date(cookie.expires).getTime() + RENEWED_MS_MIN) {
+      Object.assign(cookie, { expires: new Date(endMs).toISOString() });
     }
-    return session;
   }
 
   /**
    * Renews a lease if its full time is what the session needs, and resolves with whether it did. A renewal creates no
    * key, so it cannot undo a logout.
    */
-  async #renew(
-    { leases }: Store,
-    { lease, grantedSeconds }: Omit<Renewable, 'cookie'>,
-    next: Session,
-  ): Promise<boolean> {
-    if (lease === 0n) return false;
-    const seconds = grantedSeconds ?? (await leases.timeToLive(lease)).grantedSeconds;
-    return seconds === Math.ceil(this.#ttlMsOf(next) / 1_000) && (await leases.keepAliveOnce(lease)) > 0;
+  async #renew(store: Store, { lease, storedExpires }: Omit<Renewable, 'cookie'>, next: Session): Promise<boolean> {
+    const ttlMs = this.#ttlMsOf(next);
+    if (lease === 0n || this.#ttlMsOf({ cookie: { expires: storedExpires } }) <= ttlMs / 2) return false;
+
+    if (!this.#knownLeases.has(lease) && store.clock.nowMs() >= this.#noLookupUntilMs) {
+      const { ofKey, grantedSeconds } = await timeOf(store, lease);
+      if (this.#knownLeases.size >= KNOWN_LEASES_MAX) this.#knownLeases.clear();
+      if (ofKey) this.#knownLeases.set(lease, grantedSeconds);
+      else if (grantedSeconds > 0) this.#noLookupUntilMs = store.clock.nowMs() + LOOKUP_PAUSE_MS;
+    }
+    // A write keeps such a lease and may change its time, so the renewal's response is checked too.
+    const seconds = Math.ceil(ttlMs / 1_000);
+    return this.#knownLeases.get(lease) === seconds && (await store.leases.keepAliveOnce(lease)) === seconds;
   }
 
   async #tryUpdate(store: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
@@ -178,16 +196,27 @@ export class WebSessions<Session extends StoredSession> {
     const stored = found && (JSON.parse(found.value.toString()) as Session);
     const next = stored && change(stored);
     if (found === undefined || !stored || next === undefined) return 'declined';
-    if (differsOnlyInExpiry(stored, next) && (await this.#renew(store, found, next))) return 'written';
+    const renewable = { lease: found.lease, storedExpires: stored.cookie?.expires };
+    if (differsOnlyInExpiry(stored, next) && (await this.#renew(store, renewable, next))) return 'written';
 
-    const options = ttlOptions(Math.max(1, this.#ttlMsOf(next)));
+    const ttlMs = Math.max(1, this.#ttlMsOf(next));
+    if (this.#knownLeases.has(found.lease)) this.#knownLeases.set(found.lease, Math.ceil(ttlMs / 1_000));
+    const options = ttlOptions(ttlMs);
     const { succeeded } = await kv.compareAndSet(key, found.modRevision, JSON.stringify(next), options);
     return succeeded ? 'written' : 'overtaken';
   }
 
-  #ttlMsOf({ cookie }: Session): number {
+  #ttlMsOf({ cookie }: StoredSession): number {
     return cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
   }
+}
+
+/**
+ * Returns a lease's time, which counts only with `ofKey`. Any other lease stands still in an outage, and etcd starts it
+ * again after an election, which would look like a renewal.
+ */
+function timeOf(store: Store, lease: bigint): Promise<TimeToLive> {
+  return BasicStore.backendOf(store).leases.timeToLive(lease, { keys: false, ofKey: true });
 }
 
 /** Returns a cookie's JSON without the fields that every request changes. @fastify/session has the second. */

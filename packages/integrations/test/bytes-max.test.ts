@@ -24,6 +24,8 @@ for (const version of [5, 6]) {
     }
     assert.deepEqual([await pages.get('0'), await pages.get('19')], [undefined, 'x'.repeat(2_000)]);
     await assert.rejects(users.set('ada', 'x'.repeat(BYTES_MAX)), { kind: 'invalid', message: /bytesMax/ });
+    assert.equal(await users.get('ada'), undefined);
+    await users.set('ada', '19');
 
     await pages.clear();
     const entries = [];

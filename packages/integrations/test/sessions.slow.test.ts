@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import fastifyCookie from '@fastify/cookie';
 import fastifySession from '@fastify/session';
+import { Store } from '@quorate/api';
 import session, { type SessionData } from 'express-session';
 import fastify from 'fastify';
 import { SessionStore } from '../src/express-session.js';
@@ -144,22 +145,26 @@ test('all() returns the stored sessions and warns about keys that contain invali
   assert.deepEqual([Object.keys((await sessions.all()) ?? {}), warn.mock.callCount()], [['far'], 1]);
 });
 
-testAtBoth('touch() writes nothing unless the cookie has changed, and revives no session', async (store) => {
-  const adapter = new SessionStore(store);
-  const sessions = promised(adapter);
-  await sessions.set('a', sessionOf('ada', HOUR_MS));
-  const loaded = (await promisify(adapter.load.bind(adapter))('a')) as SessionData;
-  const versionOf = async () => (await store.kv.get('sessions/a'))?.version;
+testAtBoth(
+  'touch() writes nothing unless the cookie has changed or the store is etcd, and revives no session',
+  async (store, t) => {
+    const version = t.name.endsWith('on etcd') ? 2 : 1;
+    const adapter = new SessionStore(store);
+    const sessions = promised(adapter);
+    await sessions.set('a', sessionOf('ada', HOUR_MS));
+    const loaded = (await promisify(adapter.load.bind(adapter))('a')) as SessionData;
+    const versionOf = async () => (await store.kv.get('sessions/a'))?.version;
 
-  await sessions.touch('a', sessionOf('ada', HOUR_MS));
-  assert.equal(await versionOf(), 1);
-  await sessions.touch('a', sessionOf('ada', 2 * HOUR_MS));
-  assert.deepEqual([await versionOf(), ((await store.kv.ttl('sessions/a')) ?? 0) > HOUR_MS], [2, true]);
+    await sessions.touch('a', sessionOf('ada', HOUR_MS));
+    assert.equal(await versionOf(), version);
+    await sessions.touch('a', sessionOf('ada', 2 * HOUR_MS));
+    assert.deepEqual([await versionOf(), ((await store.kv.ttl('sessions/a')) ?? 0) > HOUR_MS], [version + 1, true]);
 
-  await sessions.destroy('a');
-  await sessions.touch('a', loaded);
-  assert.equal(await versionOf(), undefined);
-});
+    await sessions.destroy('a');
+    await sessions.touch('a', loaded);
+    assert.equal(await versionOf(), undefined);
+  },
+);
 
 test('a session that is only touched outlives its stored cookie, and can still be saved', async (t) => {
   const store = storeForUser(t, 'sessions/');
@@ -169,17 +174,23 @@ test('a session that is only touched outlives its stored cookie, and can still b
   const load = async () => (await promisify(adapter.load.bind(adapter))('a')) as SessionData & { touch(): void };
   await sessions.set('a', { ...sessionOf('ada'), cookie: Object.assign(new session.Cookie(), { maxAge: HOUR_MS }) });
   const { mock } = t.mock.method(store.kv, 'get');
+  const lookups = t.mock.method(Store.backendOf(store).leases, 'timeToLive').mock;
+  const pass = async (hours: number): Promise<void> => {
+    t.mock.timers.tick(hours * HOUR_MS);
+    await store.clock.advance(hours * HOUR_MS);
+  };
 
   for (const _ of [1, 2, 3]) {
-    t.mock.timers.tick(0.75 * HOUR_MS);
-    await store.clock.advance(0.75 * HOUR_MS);
+    await pass(0.125);
     const loaded = await load();
-    assert.equal(Math.round((loaded.cookie.maxAge ?? 0) / 60_000), 15);
     loaded.touch();
     await sessions.touch('a', loaded);
   }
-  assert.deepEqual([mock.callCount(), (await store.kv.get('sessions/a'))?.version], [3, 1]);
+  await sessions.all();
+  assert.deepEqual([mock.callCount(), lookups.callCount(), (await store.kv.get('sessions/a'))?.version], [3, 1, 1]);
 
+  await pass(0.75);
+  assert.equal(Math.round(((await load()).cookie.maxAge ?? 0) / 60_000), 15);
   await sessions.set('a', await load());
   assert.equal(await sessions.user('a'), 'ada');
 });
@@ -195,13 +206,20 @@ test('@fastify/session extends an unchanged session without rewriting it', async
   app.get('/', (request) => ((request.session as { since?: number }).since ??= Date.now()));
 
   const cookies = Object.fromEntries((await app.inject('/')).cookies.map(({ name, value }) => [name, value]));
-  for (const _ of [1, 2, 3]) {
-    t.mock.timers.tick(0.75 * HOUR_MS);
-    await store.clock.advance(0.75 * HOUR_MS);
+  const versions = [];
+  for (const hours of [0.2, 0.2, 0.9, 0.2, 0.4]) {
+    t.mock.timers.tick(hours * HOUR_MS);
+    await store.clock.advance(hours * HOUR_MS);
     assert.equal((await app.inject({ url: '/', cookies })).body, '0');
+    versions.push(...(await store.kv.range({ prefix: 'sessions/' })).keyValues.map(({ version }) => version));
   }
-  assert.deepEqual(
-    (await store.kv.range({ prefix: 'sessions/' })).keyValues.map(({ version }) => version),
-    [1],
-  );
+  assert.deepEqual(versions, [1, 1, 2, 2, 3]);
+});
+
+testAtBoth('a granted lease that outlasts its session, as after a restart, does not extend it', async (store) => {
+  const { id: lease } = await store.leases.grant({ ttlMs: HOUR_MS, keepAlive: false });
+  const json = JSON.stringify({ cookie: { originalMaxAge: HOUR_MS, expires: new Date(Date.now() - 1) } });
+  await store.kv.put('sessions/a', json, { lease });
+  const adapter = new FastifySessionStore(store);
+  assert.equal(JSON.stringify(await promisify(adapter.get.bind(adapter))('a')), json);
 });

@@ -27,6 +27,8 @@ import { commit } from './reserve.js';
 /** Upper bound on the bytes that the quota counts for a key and its lease, beyond the key and the value. */
 const ENTRY_OVERHEAD_BYTES = 512;
 const MEMO_BYTES_MIN = 4_096;
+/** Share of the quota that one cache may take, whatever its `bytesMax`. A cache that nobody calls cannot evict. */
+const OWN_SHARE_MAX = 0.25;
 /** Share of the quota that live data may take before entries are evicted. The history takes up to a quarter more. */
 const LIVE_SHARE_MAX = 0.6;
 /** Share of the quota, with history, above which no entry is stored. A burst of writes can outrun the compaction. */
@@ -88,7 +90,10 @@ export class BoundedEntries {
 
   async get(key: string, call?: CallOptions): Promise<Buffer | undefined> {
     const [one, other] = await this.#store.kv.getMany(this.#inBothHalves('value', key), call);
-    return (one ?? other)?.value;
+    const entry = one ?? other;
+    // A cache that gets only hits must yield to other data too.
+    if (entry !== undefined) void this.#roomFor(0);
+    return entry?.value;
   }
 
   async deletionsOf(key: string, call: CallOptions): Promise<Deletions> {
@@ -120,7 +125,8 @@ export class BoundedEntries {
     const bytes = this.checkSize(key, value);
     const inFlight = (this.#bytesInFlight += bytes);
     try {
-      if (inFlight > (await this.#roomFor(bytes))) return since === undefined && (await this.delete(key));
+      const fits = inFlight <= (await this.#roomFor(bytes)) && bytes <= this.#turnBytesMax;
+      if (!fits) return since === undefined && (await this.delete(key));
 
       const tombstones = this.#inBothHalves('gone', key);
       const undeleted = since ? tombstones.map((gone) => when.modRevision(gone, '<', since.revision + 1)) : [];
@@ -183,7 +189,7 @@ export class BoundedEntries {
     send: Send,
     writesIn: (turn: number) => readonly Operation[] | undefined,
   ): Promise<Pick<TxnResult, 'results'>> {
-    const count = op.increment(this.#bytesKey, { by: bytes, max: this.#halfBytes });
+    const count = op.increment(this.#bytesKey, { by: bytes, max: Math.max(bytes, this.#turnBytesMax) });
     for (;;) {
       const turn = this.#turn;
       const writes = writesIn(turn);
@@ -261,6 +267,10 @@ export class BoundedEntries {
     // The next read of the size repeats a failed eviction.
     await evict().catch(() => {});
     return 0;
+  }
+
+  get #turnBytesMax(): number {
+    return Math.min(this.#halfBytes, Math.floor((OWN_SHARE_MAX * this.#quotaBytes) / 2));
   }
 
   #keyOf(turn: number, kind: 'value' | 'gone', key: string): string {

@@ -22,6 +22,8 @@ export interface MemoOptions {
 }
 
 const DEADLINE_MS_DEFAULT = 400;
+/** Milliseconds after which no further call joins a load, because it may hang. */
+const SHARED_LOAD_MS_MAX = 30_000;
 const MEMO_CHECKS: OptionChecks<MemoOptions & { readonly schema?: Schema | undefined }> = {
   bytesMax: checkBytesMax,
   ttlMs: checks.ttlMs(1),
@@ -35,6 +37,8 @@ interface Load {
   readonly json: Promise<Uint8Array>;
   /** The key's deletions before the load began, or undefined if the store did not respond. */
   readonly deletions: Deletions | undefined;
+  /** The store's `clock.nowMs()` from which the load is not shared. */
+  readonly sharedUntilMs: number;
   readonly startedAt: number;
   endedAt: number;
 }
@@ -120,10 +124,21 @@ export class Memo<Input = unknown, Output = Input> {
       ignoreOutage(error);
     }
 
-    if (readers.load === undefined || !mayShare(readers.load, begunAt, deletions)) {
+    const nowMs = this.#store.clock.nowMs();
+    if (
+      readers.load === undefined ||
+      nowMs >= readers.load.sharedUntilMs ||
+      !mayShare(readers.load, begunAt, deletions)
+    ) {
       const startedAt = ++events;
       const json = this.#load(key, load, deletions).finally(() => (started.endedAt = ++events));
-      const started: Load = { json, deletions, startedAt, endedAt: Infinity };
+      const started: Load = {
+        json,
+        deletions,
+        sharedUntilMs: nowMs + SHARED_LOAD_MS_MAX,
+        startedAt,
+        endedAt: Infinity,
+      };
       readers.load = started;
     }
     return await this.#codec.decode(await readers.load.json);

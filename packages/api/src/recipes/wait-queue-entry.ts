@@ -187,8 +187,14 @@ export class WaitQueueEntry {
       // together with the lock key, so that the next holder finds none of them.
       const { isExposed } = lease;
       const compare = [when.createRevision(this.#keyBytes, '=', this.revision)];
-      const success = isExposed ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
-      const { succeeded } = await lease.unlessLost(BasicStore.backendOf(store).txn({ compare, success }, NO_LIMIT));
+      const backend = BasicStore.backendOf(store);
+      const deletion = [{ requestDeleteRange: { key: this.#keyBytes } }];
+      const success = isExposed ? [{ requestRange: { key: this.#keyBytes } }] : deletion;
+      const { succeeded, results } = await lease.unlessLost(backend.txn({ compare, success }, NO_LIMIT));
+      // The application may have taken the key off its lease, as kv.expire() does. The revocation would then miss it.
+      if (results[0]?.kind === 'range' && results[0].keyValues[0]?.lease !== lease.granted.id) {
+        await lease.unlessLost(backend.txn({ compare, success: deletion }, NO_LIMIT));
+      }
       if (succeeded && !isExposed && LeasePool.of(store).giveBack(lease)) return;
       if (!succeeded && !lease.granted.signal.aborted) this.#onKeyDeleted();
     } catch {

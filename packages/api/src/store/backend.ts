@@ -131,6 +131,8 @@ export interface TimeToLive {
   readonly grantedSeconds: number;
   /** Keys that are attached to the lease, empty unless you asked for them. */
   readonly keys: readonly Buffer[];
+  /** Set on request if a put with `ttlMs` made the lease for one key. Only such a lease follows real time. @internal */
+  readonly ofKey?: true;
 }
 
 /** A lease that was granted to this process. */
@@ -158,7 +160,7 @@ export interface LeaseBackend {
     options: GrantCall & { readonly id: bigint; readonly keepAlive: boolean },
   ): Promise<GrantedLease>;
   revoke(id: bigint, call: CallOptions): Promise<void>;
-  timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean }): Promise<TimeToLive>;
+  timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean; readonly ofKey?: true }): Promise<TimeToLive>;
   list(call: CallOptions): Promise<readonly bigint[]>;
   /** Renews a lease. Resolves with its new TTL in seconds, or 0 if the lease does not exist. */
   keepAliveOnce(id: bigint, call: CallOptions): Promise<number>;

@@ -11,7 +11,7 @@ import { StoreError } from '../common/errors.js';
 import { octets } from '../common/octets.js';
 import type { Backend, Operation, TxnResult } from './backend.js';
 import { Extension } from './extension.js';
-import { Leases } from './leases.js';
+import { grantingFromReserve, retryOnNoSpace } from './no-space.js';
 import { op, when } from './operations.js';
 
 /** A key below this prefix has the permissions of the rest of its name, and no watch of the program's keys sees it. */
@@ -31,8 +31,13 @@ export class Expiries {
   async set(key: Uint8Array, ttlMs: number, call: CallOptions): Promise<boolean> {
     const { clock } = this.#backend;
     const remaining = shareDeadline(clock, call);
-    const ifExists: IfExists = (success, failure = []) =>
-      this.#backend.txn({ compare: [when.exists(key)], success, failure }, remaining());
+    const ifExists: IfExists = (success, failure = []) => {
+      const request = { compare: [when.exists(key)], success, failure };
+      const sent = this.#backend.txn(request, remaining());
+      // An expiry frees space, so it may use the reserve of a full store.
+      const withReserve = (): Promise<TxnResult> => this.#backend.txn({ ...request, useReserve: true }, remaining());
+      return ttlMs === Infinity ? sent : sent.catch(retryOnNoSpace(withReserve));
+    };
     if (ttlMs === Infinity) return (await ifExists([attach(key, 0n)])).succeeded;
 
     const endMs = clock.nowMs() + ttlMs;
@@ -89,7 +94,7 @@ export class Expiries {
   async #grantLease(key: Uint8Array, ttlMs: number, ifExists: IfExists, call: CallOptions): Promise<boolean> {
     // A missing key, or a user who may not read it, must not cost a lease.
     if (!(await ifExists([])).succeeded) return false;
-    const { id } = await new Leases(this.#backend.leases).unused({ ttlMs, keepAlive: false, ...call });
+    const { id } = await grantingFromReserve(this.#backend.leases).unused({ ttlMs, keepAlive: false, ...call });
     return (await ifExists([attach(key, id)])).succeeded;
   }
 }

@@ -103,8 +103,35 @@ test('a memo whose bytesMax is above the quota leaves room for other writes', as
     await Promise.all(Array.from({ length: 40 }, (_, at) => get(`${n}-${at}`)));
     await store.kv.put(`logins/${n}`, 'x'.repeat(1_000));
   }
+  const bytes = await bytesOfMemo(store, 'm/');
+  assert.ok(bytes > 0 && bytes <= 2 ** 20 / 4, `${bytes} bytes`);
+  assert.equal(mock.callCount(), 0);
+});
+
+test('a memo that gets only hits yields to other data, and warns once', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const store = testStore({ quotaBytes: 1_000_000 });
+  for (let n = 0; n < 20; n += 1) await store.memo('m/', { bytesMax: 2 ** 30 }).get(`${n}`, () => 'x'.repeat(10_000));
+
+  const reader = store.another().memo('m/', { bytesMax: 2 ** 30 });
+  for (let n = 0; n < 90; n += 1) {
+    await store.kv.put(`logins/${n}`, 'x'.repeat(10_000));
+    await reader.get('19', () => 'miss');
+    await store.clock.advance(2_000);
+  }
   assert.match(String(mock.calls[0]?.arguments[0]), /the cache m\/ evicts its entries/);
   assert.equal(mock.callCount(), 1);
+});
+
+test('a load that hangs does not block later calls', async () => {
+  const store = testStore();
+  const memo = store.memo('m/', OPTIONS);
+  void memo.get('a', () => new Promise<string>(() => {}));
+  await store.clock.advance(31_000);
+  const values: string[] = [];
+  void memo.get('a', () => 'new').then((value) => values.push(value));
+  await store.clock.advance(1_000);
+  assert.deepEqual(values, ['new']);
 });
 
 test('in a full store, get() loads, and delete() still stops an earlier load', async (t) => {

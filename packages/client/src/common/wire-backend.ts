@@ -184,8 +184,9 @@ export function leaseCallsOf(wire: Pick<Wire, 'call'>): Omit<LeaseCalls, 'keepAl
       await wire.call(LEASE.LeaseRevoke, { ID: id }, call);
     },
     async timeToLive(id, call) {
-      const { TTL, grantedTTL, keys } = await wire.call(LEASE.LeaseTimeToLive, { ID: id, keys: call.keys }, call);
-      return { remainingSeconds: TTL, grantedSeconds: grantedTTL, keys: keys.map(bufferOf) };
+      const request = { ID: id, keys: call.keys, ofKey: call.ofKey };
+      const { TTL, grantedTTL, keys, ofKey } = await wire.call(LEASE.LeaseTimeToLive, request, call);
+      return { remainingSeconds: TTL, grantedSeconds: grantedTTL, keys: keys.map(bufferOf), ...(ofKey && { ofKey }) };
     },
     async list(call) {
       return (await wire.call(LEASE.LeaseLeases, {}, call)).leases.map(({ ID }) => ID);

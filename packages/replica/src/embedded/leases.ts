@@ -35,7 +35,13 @@ export function leaseCallsOf(deps: LeaseDependencies, door: MemberDoor, newLease
       // Report an expired lease as missing, even if the store has not deleted it yet.
       if (lease === undefined || leftMs <= 0) return { remainingSeconds: -1, grantedSeconds: 0, keys: [] };
       const keys = call.keys ? store.leaseKeys(id).map((key) => Buffer.from(key, 'latin1')) : [];
-      return { remainingSeconds: Math.floor(leftMs / 1000), grantedSeconds: lease.ttlSeconds, keys };
+      const ofKey = call.ofKey && lease.ttlMs !== undefined && store.leaseKeys(id).length <= 1;
+      return {
+        remainingSeconds: Math.floor(leftMs / 1000),
+        grantedSeconds: lease.ttlSeconds,
+        keys,
+        ...(ofKey && { ofKey }),
+      };
     },
 
     async list(call) {

@@ -247,17 +247,17 @@ class TestLeases implements LeaseBackend {
 
   grant(
     ttlSeconds: number,
-    { id, keepAlive, ...call }: CallOptions & { readonly id: bigint; readonly keepAlive: boolean },
+    { id, keepAlive, useReserve = false, ...call }: Parameters<LeaseBackend['grant']>[1],
   ): Promise<GrantedLease> {
-    return this.#call(true, call, () => this.#leases.grant(ttlSeconds, { id, keepAlive }));
+    return this.#call(true, call, () => this.#leases.grant(ttlSeconds, { id, keepAlive, useReserve }));
   }
 
   revoke(id: bigint, call: CallOptions): Promise<void> {
     return this.#call(true, call, () => this.#leases.revoke(id, {}));
   }
 
-  timeToLive(id: bigint, { keys, ...call }: CallOptions & { readonly keys: boolean }): Promise<TimeToLive> {
-    return this.#call(false, call, () => this.#leases.timeToLive(id, { keys }));
+  timeToLive(id: bigint, { keys, ofKey, ...call }: Parameters<LeaseBackend['timeToLive']>[1]): Promise<TimeToLive> {
+    return this.#call(false, call, () => this.#leases.timeToLive(id, { keys, ...(ofKey && { ofKey }) }));
   }
 
   list(call: CallOptions): Promise<readonly bigint[]> {
