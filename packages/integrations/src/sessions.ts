@@ -199,9 +199,12 @@ export class WebSessions<Session extends StoredSession> {
     const renewable = { lease: found.lease, storedExpires: stored.cookie?.expires };
     if (differsOnlyInExpiry(stored, next) && (await this.#renew(store, renewable, next))) return 'written';
 
+    // A program that loads and saves a session outside a request has the stored expiry, which a renewal may have passed.
+    const [before, after] = [stored, next].map(({ cookie }) => new Date(cookie?.expires ?? NaN).getTime());
+    const keepsLease = before === after && found.lease !== 0n;
     const ttlMs = Math.max(1, this.#ttlMsOf(next));
-    if (this.#knownLeases.has(found.lease)) this.#knownLeases.set(found.lease, Math.ceil(ttlMs / 1_000));
-    const options = ttlOptions(ttlMs);
+    if (!keepsLease && this.#knownLeases.has(found.lease)) this.#knownLeases.set(found.lease, Math.ceil(ttlMs / 1_000));
+    const options = keepsLease ? { keepLease: true } : ttlOptions(ttlMs);
     const { succeeded } = await kv.compareAndSet(key, found.modRevision, JSON.stringify(next), options);
     return succeeded ? 'written' : 'overtaken';
   }

@@ -189,6 +189,10 @@ test('a session that is only touched outlives its stored cookie, and can still b
   await sessions.all();
   assert.deepEqual([mock.callCount(), lookups.callCount(), (await store.kv.get('sessions/a'))?.version], [3, 1, 1]);
 
+  // A save without a touch, as on a WebSocket, must not go back to the stored expiry.
+  await sessions.set('a', Object.assign(await load(), { theme: 'dark' }));
+  assert.equal(Math.round(((await store.kv.ttl('sessions/a')) ?? 0) / 60_000), 60);
+
   await pass(0.75);
   assert.equal(Math.round(((await load()).cookie.maxAge ?? 0) / 60_000), 15);
   await sessions.set('a', await load());

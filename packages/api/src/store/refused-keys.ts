@@ -22,7 +22,7 @@ export function withRefusedKey(error: unknown, ...branches: readonly (readonly O
     const reason = leavesOf(branches.flat())
       .map((leaf) => (leaf as { readonly [REASON]?: string })[REASON])
       .find(Boolean);
-    if (reason !== undefined) return invalid(reason, error);
+    if (reason !== undefined) return invalid(reason);
   }
   const detail = detailOf(error.message, branches);
   return detail === undefined ? error : withDetail(error, detail);

@@ -106,6 +106,8 @@ export class Claims {
   readonly #excused = new WeakSet<Claim>();
   /** The queues of parents for which mayWrite() has not failed. */
   readonly #writableQueues = new Map<string, Promise<boolean>>();
+  /** The last write of a part's result into the store's reserved space. */
+  #reserveWrite: Promise<unknown> = Promise.resolve();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: BasicStore, queue: Omit<QueueSettings<never>, 'codec'>) {
@@ -242,8 +244,14 @@ export class Claims {
         const success = [op.txn(conditions, all)];
         return this.#write(compare, success, mayNeedSpace || takesSpace({ ...done, resultRecord })).catch(
           async (error: unknown) => {
-            if (!isStoreFull(error) || mayNeedSpace || resultRecord || !(await this.#fitsReserve(done))) throw error;
-            return await commit(this.#store, compare, success);
+            if (!isStoreFull(error) || mayNeedSpace || resultRecord) throw error;
+            // One write at a time, because concurrent ones would all find the same free space.
+            const written = this.#reserveWrite.then(async () => {
+              if (!(await this.#fitsReserve(done))) throw error;
+              return await commit(this.#store, compare, success);
+            });
+            this.#reserveWrite = written.catch(() => {});
+            return await written;
           },
         );
       });
@@ -381,6 +389,8 @@ export class Claims {
   async drop(claim: Claim, delayMs: number): Promise<void> {
     const { id } = claim;
     const delay = delayOperations(this.#store, this.#keys, id, delayMs);
+    // The cause may be a permission that has been revoked.
+    this.#writableQueues.clear();
     await this.#writeIfClaimHeld(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
   }
 

@@ -155,5 +155,5 @@ export async function withTakenId(store: BasicStore, error: unknown, drafts: rea
 
   const taken = parts[Math.floor(found.findIndex((key) => key !== undefined) / kinds.length)];
   const which = taken && `: ${taken.keys.name} has, or has just finished, a job with the id ${describeValue(taken.id)}`;
-  return new StoreError('invalid-argument', error.outcome, `${ID_TAKEN}${which ?? ''}`, { cause: error });
+  return new StoreError('invalid-argument', error.outcome, `${ID_TAKEN}${which ?? ''}`);
 }

@@ -74,8 +74,11 @@ export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
 
 /** Pause in milliseconds after a worker could not add a run. */
 const RETRY_MS = 10_000;
-/** Milliseconds by which the clocks of two processes may differ before a stored time counts as wrong. */
-const CLOCK_SKEW_MS_MAX = 60_000;
+/**
+ * Milliseconds from which a stored time in the future counts as the mistake of a wrong clock. A smaller mistake only
+ * makes the repeat late, whereas its correction could run a planned time twice.
+ */
+const WRONG_CLOCK_MS = 86_400_000;
 
 /** Only a program with repeats loads the cron library. */
 let cron: Promise<typeof Cron> | undefined;
@@ -88,6 +91,10 @@ function writeOperations(store: BasicStore, keys: QueueKeys, id: string, json: s
     ...enqueueOperations(store, keys, id, json, { failures: 0, priority: PRIORITY_MAX, repeat: plan }),
     ...(delayMs === 0 ? [op.delete(keys.of('delays', id))] : delayOperations(store, keys, id, delayMs)),
   ];
+}
+
+function trusted(lastAt: number | undefined, nowMs: number): number {
+  return lastAt !== undefined && lastAt <= nowMs + WRONG_CLOCK_MS ? lastAt : 0;
 }
 
 /** Stores a repeat, unless it is stored with this plan already. `json` is the value of its runs. */
@@ -121,7 +128,7 @@ export async function setRepeat(
     // A run that is due keeps its time if only the value or an option changes.
     const keepsTimes = stored?.repeat?.pattern === pattern && stored.repeat.timeZone === timeZone;
     const nowMs = store.clock.dateMs();
-    const afterMs = Math.max(nowMs, Math.min(lastAt ?? 0, nowMs + CLOCK_SKEW_MS_MAX));
+    const afterMs = Math.max(nowMs, trusted(lastAt, nowMs));
     const nextAt = keepsTimes ? (dueAt as number) : firstTimeAfter(pattern, timeZone, afterMs);
     const success = writeOperations(store, keys, id, json, { ...settings, nextAt, lastAt });
     if (found !== undefined) success.push(...claimKeys.map((key) => op.delete(key)));
@@ -140,18 +147,18 @@ export async function setRepeat(
 export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: Claims, claim: Claim): Promise<void> {
   const { id } = claim;
   const { value: json, repeat } = unparsedJobIn(claim.stored) as StoredJob & { value: string; repeat: StoredPlan };
-  const { pattern, timeZone, nextAt: plannedAt, lastAt: _lastAt, ...settings } = repeat;
+  const { pattern, timeZone, nextAt: plannedAt, lastAt, ...settings } = repeat;
   const { timeAfter } = await loadCron();
 
   // The store's clock ends the delay, and this worker's clock may be behind. An import may have dropped the delay.
   const nowMs = store.clock.dateMs();
   if (plannedAt > nowMs) {
     // A process whose clock is far ahead may have stored a time that skips many runs.
-    const latestAt = timeAfter(pattern, timeZone, nowMs + CLOCK_SKEW_MS_MAX);
-    const isWrong = typeof latestAt === 'number' && plannedAt > latestAt;
-    const waiting = isWrong
-      ? writeOperations(store, keys, id, json, { ...repeat, nextAt: latestAt, lastAt: undefined })
-      : delayOperations(store, keys, id, plannedAt - nowMs);
+    const [nextAt, latestAt] = [0, WRONG_CLOCK_MS].map((ms) => timeAfter(pattern, timeZone, nowMs + ms));
+    const waiting =
+      typeof nextAt === 'number' && typeof latestAt === 'number' && plannedAt > latestAt
+        ? writeOperations(store, keys, id, json, { ...repeat, nextAt })
+        : delayOperations(store, keys, id, plannedAt - nowMs);
     return await claims.putBack(claim, waiting);
   }
 
@@ -165,17 +172,20 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
   const runId = `${id.slice(REPEAT_IDS.length)}@${new Date(plannedAt).toISOString()}`;
   const run = { ...settings, failures: 0, addedAt: nowMs, plannedAt, randomId: true } as const;
   const isNew = [when.absent(keys.of('jobs', runId)), when.absent(keys.of('failed', runId))];
+  // A process whose clock is far behind may have planned a time that has had its run.
+  const adding =
+    plannedAt > trusted(lastAt, nowMs) ? [op.txn(isNew, enqueueOperations(store, keys, runId, json, run))] : [];
   const advanced = {
     failures: 0,
     priority: PRIORITY_MAX,
-    repeat: { ...repeat, nextAt: nextAt ?? 0, lastAt: plannedAt },
+    repeat: { ...repeat, nextAt: nextAt ?? 0, lastAt: Math.max(plannedAt, trusted(lastAt, nowMs)) },
   };
   const rest =
     nextAt === undefined
       ? [op.delete(keys.of('jobs', id)), ...dequeueOperations(keys, id, advanced)]
       : [op.put(keys.of('jobs', id), textOfJob(json, advanced)), ...delayOperations(store, keys, id, nextAt - nowMs)];
   // A full store takes no run. The repeat then tries again later, and leaves its slot to jobs that free space.
-  await claims.putBack(claim, later, [op.txn(isNew, enqueueOperations(store, keys, runId, json, run)), ...rest]);
+  await claims.putBack(claim, later, [...adding, ...rest]);
 }
 
 /** Returns the range of a queue's repeats, from the first one after the id `after`. */

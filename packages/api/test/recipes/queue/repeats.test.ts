@@ -127,8 +127,25 @@ test('a time that a wrong clock has stored does not silence a repeat', async () 
   assert.ok(((await queue.repeats())[0]?.nextAt ?? 0) > START_MS + 720 * HOUR_MS);
   const runs = recordRuns(queue);
   await store.clock.advance(4.5 * MINUTE_MS);
-  assert.deepEqual(runs, ['a3', 'a4']);
+  assert.deepEqual(runs, ['a2', 'a3', 'a4']);
 });
+
+for (const minutes of [-5, 5]) {
+  test(`no planned time runs twice after a worker whose clock is off by ${minutes} minutes`, async () => {
+    const store = testStore();
+    await store.queue('q').repeat('r', EACH_MINUTE);
+    const runs: string[] = [];
+    for (const offsetMs of [0, minutes * MINUTE_MS, 0]) {
+      const worker = store.another();
+      Object.assign(worker.clock, { dateMs: () => store.clock.dateMs() + offsetMs });
+      const planned = recordRuns(worker.queue('q'));
+      await store.clock.advance(7.2 * MINUTE_MS);
+      await worker.close();
+      runs.push(...planned);
+    }
+    assert.deepEqual([new Set(runs).size, runs.at(-1)], [runs.length, 'a21']);
+  });
+}
 
 test('the same plan can be stored again in a full store', async () => {
   const store = testStore({ quotaBytes: 10_000 });
