@@ -90,10 +90,16 @@ test('the initial display format of a value is chosen based on its content', () 
 });
 
 test('multi-line JSON keeps its original line endings and indentation', () => {
-  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n']) {
+  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":\n1}\n']) {
     assert.equal(formatValue({ base64: '', text }, 'json'), text);
   }
   assert.equal(formatValue({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
+});
+
+test('JSON on one line is indented despite a final newline, which an edit keeps', () => {
+  const text = '{"a":1}\n';
+  assert.equal(formatValue({ base64: '', text }, 'json'), '{\n  "a": 1\n}');
+  assert.equal(withSpacingOf(text, '{\n  "a": 2\n}'), '{"a":2}\n');
 });
 
 test('a job value is rejected if it contains a number that would lose precision', () => {

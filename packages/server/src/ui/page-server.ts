@@ -76,6 +76,7 @@ function playgroundSession([address]: readonly string[]): PageSession {
     isRoot: true,
     isReadOnly: false,
     isPlayground: true,
+    callsVersion: 2,
     offersSample: false,
   };
 }

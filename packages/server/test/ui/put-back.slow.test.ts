@@ -237,3 +237,19 @@ test('the preview of a large deletion continues at its cursor', async (t) => {
   const second = await page.call('keys/delete-preview', { prefix: 'a/', from: first.next });
   assert.deepEqual([first.keys, first.next.text, second.keys, second.next], [1, 'a/1', 1, undefined]);
 });
+
+test('a restore in steps names each kept key once, even one that its preview did not show', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, 4, 'g');
+  const seenRevision = await fill(store, 3, 'b');
+  for (const key of ['a/0', 'a/3']) await store.kv.put(key, 'newer');
+
+  const request = { prefix: 'a/', revision, seenRevision, keepsNewer: true, namesAllNewer: true };
+  const first = await page.call('keys/restore', request);
+  const last = await page.call('keys/restore', { ...request, from: first.next });
+  assert.deepEqual([first.newer, last.next], [undefined, undefined]);
+  assert.deepEqual(
+    last.newer.keys.map(({ text }: AnyJson) => text),
+    ['a/0', 'a/3'],
+  );
+});

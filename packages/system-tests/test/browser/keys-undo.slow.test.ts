@@ -40,8 +40,11 @@ browserTest(
     await holds(store, 'refused/0', 'bad');
 
     await page.getByLabel('Keep the newer changes').check();
+    await page.getByText('This changes 31 keys.').waitFor();
+    assert.equal(await page.getByRole('dialog').getByText('refused/7', { exact: true }).count(), 0);
+    await store.kv.put('refused/unseen', 'x');
     await button(page, 'Put back the other keys').click();
-    await page.getByText('Put back 31 keys. refused/7 has changed since').waitFor();
+    await page.getByText('Put back 31 keys. refused/7, refused/new, refused/right, and refused/unseen have').waitFor();
     await holds(store, 'refused/7', 'hotfix');
   },
   ['plain'],

@@ -1,5 +1,7 @@
 /** Tests what the shared components promise on every screen: double clicks, errors of dialogs, and toasts. */
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { sees } from './actions.js';
 import { browserTest, doubleClick, type Page } from './harness.js';
 
 const SIZES = [
@@ -65,12 +67,61 @@ browserTest(
     }
 
     await page.getByRole('button', { name: 'Save', exact: true }).press('Enter');
-    await page.getByRole('button', { name: 'Undo' }).waitFor();
+    await page.getByText(/^Saved kit\/long as revision/).waitFor();
     await editor.fill('third');
     for (const size of SIZES) {
       await page.setViewportSize(size);
       assert.ok(await areUncovered(page, '.panel-foot button, .toast button'), `${size.width}`);
     }
+  },
+  ['plain'],
+);
+
+browserTest(
+  'a run of clicks turns a page each, and is not swallowed by another button',
+  async ({ store, open }) => {
+    const queue = store.queue('kit-run');
+    await queue.addMany(Array.from({ length: 250 }, (_, value) => ({ value })));
+    const page = await open('queues?name=kit-run');
+    const click = async (clickCount: number): Promise<void> => {
+      await page.mouse.down({ clickCount });
+      await page.mouse.up({ clickCount });
+    };
+    for (const count of [1, 2, 3]) {
+      await page.getByRole('button', { name: 'Next page' }).hover();
+      await click(count);
+      await sees(page, `${50 * count + 1}–`);
+    }
+
+    await page.getByRole('button', { name: 'Pause' }).hover();
+    await click(1);
+    await click(2);
+    await page.getByRole('button', { name: 'Resume', disabled: false }).hover();
+    await sleep(550);
+    await click(3);
+    await sees(page, 'Queue resumed.');
+    await queue.destroy();
+  },
+  ['plain'],
+);
+
+browserTest(
+  'the page says so if a proxy holds back the reports, or the member has other calls',
+  async ({ open }) => {
+    const page = await open('overview');
+    await page.route('**/api/1/stream', () => {});
+    await page.reload();
+    await sees(page, 'Live reports do not arrive.');
+    assert.doesNotMatch(await page.innerText('body'), /cannot be reached/);
+    await page.route('**/api/1/session', (route) => route.abort());
+    await sees(page, 'cannot be reached. What you see');
+
+    await page.route('**/api/1/session', async (route) => {
+      const session = (await (await route.fetch()).json()) as object;
+      await route.fulfill({ json: { ...session, callsVersion: undefined } });
+    });
+    await page.reload();
+    await sees(page, 'Open /ui/ of a member instead');
   },
   ['plain'],
 );

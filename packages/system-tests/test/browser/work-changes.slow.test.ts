@@ -1,7 +1,7 @@
 /** Tests that a change to a job or a schedule does what was confirmed, and does it once. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { op } from '@quorate/api';
+import { JobError, op } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { loseNextResponse, press, sees, signalOf } from './actions.js';
 import { browserTest, doubleClick, screenshot } from './harness.js';
@@ -173,6 +173,56 @@ browserTest(
     assert.deepEqual([(await schedule.status())?.triggeredAt, runs], [undefined, 1]);
     await press(page, 'Run now');
     await waitUntil(() => runs === 2, 'a further click starts a run');
+  },
+  PLAIN,
+);
+
+browserTest(
+  'Remove takes a job that has been postponed since its dialog opened',
+  async ({ t, store, open }) => {
+    const queue = store.queue('changes/postponed');
+    await queue.add(0, { id: 'j', delayMs: DAY_MS });
+    const postpone = (): never => {
+      throw new JobError('HTTP 429', { postponeMs: DAY_MS });
+    };
+    void queue.work(postpone, { signal: signalOf(t) });
+    const page = await open('queues?name=changes/postponed&job=j');
+    await press(page, 'Remove');
+    await sees(page, 'No worker will run it.');
+
+    await queue.promote('j');
+    await sees(page, 'HTTP 429');
+    await press(page, 'Remove the job');
+    await sees(page, 'Job removed.');
+    assert.equal(await queue.get('j'), undefined);
+  },
+  PLAIN,
+);
+
+browserTest(
+  'Pause is confirmed after a lost response, and Add job forgets a refusal',
+  async ({ t, store, open }) => {
+    void store.schedule('changes/confirmed', '0 0 29 2 *', () => {}, { signal: signalOf(t) });
+    const schedules = await open('schedules?name=changes/confirmed');
+    await loseNextResponse(schedules, 'schedule/change');
+    await press(schedules, 'Pause');
+    await sees(schedules, 'Schedule paused.');
+
+    const queue = store.queue('changes/refused');
+    await queue.add(0, { id: 'taken' });
+    const page = await open('queues?name=changes/refused');
+    await loseNextResponse(page, 'queue/change');
+    await press(page, 'Pause');
+    await sees(page, 'Queue paused.');
+
+    await press(page, 'Add job');
+    await page.getByRole('dialog').getByPlaceholder('Random').fill('taken');
+    await press(page, 'Add the job');
+    await sees(page, 'already exists');
+    await queue.remove('taken');
+    await press(page, 'Add the job');
+    await sees(page, 'Job added.');
+    await queue.destroy();
   },
   PLAIN,
 );

@@ -337,5 +337,9 @@ browserTest(
 
     await page.getByRole('link', { name: 'third' }).click();
     await page.getByLabel('Details').getByRole('link', { name: 'book' }).waitFor();
+
+    await books.add(0, { id: 'leaflet', parts: [await pages.prepare(0)] });
+    await page.evaluate(`location.hash = '#/queues?name=flows/books&job=leaflet'`);
+    await page.getByLabel('Details').getByText('its only part').waitFor();
   },
 );

@@ -136,8 +136,26 @@ function Frame(): VNode {
   );
 }
 
+function OtherVersion(): VNode {
+  const url = session.value?.endpoint && `${session.value.endpoint}/ui/`;
+  return (
+    <main class="gate">
+      <NothingFound title="The member runs another version of Quorate">
+        This page does not work with that version. Open <code>/ui/</code> of a member instead
+        {url && (
+          <>
+            , such as <a href={url}>{url}</a>
+          </>
+        )}
+        .
+      </NothingFound>
+    </main>
+  );
+}
+
 export function App(): VNode {
   const { error, reload } = useResource(loadSession, [], { everyMs: needsLogin.value ? LOGIN_POLL_MS : undefined });
+  if (session.value !== undefined && session.value.callsVersion !== 2) return <OtherVersion />;
   if (needsLogin.value) return <Login />;
   if (session.value !== undefined) return <Frame />;
   return <main class="gate">{error !== undefined && <ErrorState error={error} onRetry={reload} />}</main>;

@@ -1,10 +1,12 @@
 /** The bar above every page: breadcrumbs, the command palette's button, and the connection status. */
 import { computed } from '@preact/signals';
 import { Fragment, type VNode } from 'preact';
+import { call } from '../common/calls.js';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
 import { formatAge, formatTime } from '../common/format.js';
 import { HEALTH_LABELS, overview, streamError } from '../common/overview.js';
+import { useResource } from '../common/resource.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
 import { visibleText } from '../common/text.js';
@@ -13,6 +15,9 @@ import type { NameColor } from '../protocol/session.js';
 import { overlay } from './overlay.js';
 import type { PageEntry } from './pages.js';
 import { PALETTE_KEYS } from './shortcuts.js';
+
+/** Milliseconds between two checks of whether the member responds, and the timeout of each. */
+const PROBE_MS = 2000;
 
 const TONES: Readonly<Record<NameColor, Tone>> = {
   red: 'bad',
@@ -109,21 +114,32 @@ export function CopyNotice(): VNode | null {
   );
 }
 
-/** Says how old the page's data is while the member cannot be reached. */
-export function Disconnected(): VNode | null {
-  const state = connection.value;
-  if (state.isUp) return null;
-  const name = session.value?.isPlayground ? 'The cluster' : visibleText(member.value);
+/** Says why no reports arrive. A call that succeeds meanwhile shows that only the stream is held up. */
+function Outage({ lastHeardAt }: { readonly lastHeardAt: number }): VNode {
+  const isPlayground = session.value?.isPlayground;
+  const name = isPlayground ? 'The cluster' : visibleText(member.value);
+  const ask = (): Promise<unknown> => call('session', {}, AbortSignal.timeout(PROBE_MS));
+  // The playground responds even without members.
+  const probe = useResource(isPlayground ? undefined : ask, [], { everyMs: PROBE_MS });
+  const responds = probe.data !== undefined && probe.error === undefined;
   return (
     <div class="strip warn">
       <Icon name="alert" />
       <p class="grow">
-        <strong role="alert">{name} cannot be reached.</strong> What you see is{' '}
-        {formatAge(now.value - state.lastHeardAt)} old. The page keeps trying.
+        <strong role="alert">{responds ? 'Live reports do not arrive.' : `${name} cannot be reached.`}</strong>{' '}
+        {responds
+          ? 'Other requests succeed, so a proxy may be buffering the reports.'
+          : `What you see is ${formatAge(now.value - lastHeardAt)} old.`}{' '}
+        The page keeps trying.
       </p>
       <Button small onClick={resume}>
         Try now
       </Button>
     </div>
   );
+}
+
+export function Disconnected(): VNode | null {
+  const state = connection.value;
+  return state.isUp ? null : <Outage lastHeardAt={state.lastHeardAt} />;
 }

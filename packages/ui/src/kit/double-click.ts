@@ -8,6 +8,7 @@ const DOUBLE_CLICK_MS = 500;
 const SLIP_MAX = 8;
 const CONTROLS = 'button, a, [role=button], [role=option]';
 
+/** The last click that counted. */
 let previous: { readonly click: MouseEvent; readonly control: Element | null } | undefined;
 let isRepeat = false;
 
@@ -18,10 +19,12 @@ function controlOf(event: Event): Element | null {
 function repeatsPrevious(press: MouseEvent): boolean {
   if (previous === undefined) return false;
   const { click, control } = previous;
-  if (control === controlOf(press) && (control === null || control.hasAttribute('data-repeats'))) return false;
+  if (control === null && controlOf(press) === null) return false;
+  // A list may draw its pager anew for each page.
+  if (control?.hasAttribute('data-repeats') && control.isEqualNode(controlOf(press))) return false;
 
   // `detail` follows the system's setting for double clicks, but some browsers do not count taps.
-  const isSoon = press.detail > 1 || press.timeStamp - click.timeStamp < DOUBLE_CLICK_MS;
+  const isSoon = press.detail === 2 || press.timeStamp - click.timeStamp < DOUBLE_CLICK_MS;
   return isSoon && Math.hypot(press.clientX - click.clientX, press.clientY - click.clientY) <= SLIP_MAX;
 }
 
@@ -29,7 +32,7 @@ function guard(event: MouseEvent): void {
   // The keyboard's clicks have no count.
   if (event.detail === 0) return;
   if (event.type === 'mousedown') isRepeat = repeatsPrevious(event);
-  else previous = { click: event, control: isRepeat && previous ? previous.control : controlOf(event) };
+  else if (!isRepeat) previous = { click: event, control: controlOf(event) };
 
   if (!isRepeat) return;
   event.preventDefault();

@@ -61,7 +61,7 @@ export function AllDone(props: StateProps): VNode {
 function Reason({ error }: { readonly error: unknown }): ComponentChildren {
   if (!isTransient(error)) return messageOf(error);
   if (!connection.value.isUp) {
-    return 'The member cannot be reached. This page will update as soon as the member is back.';
+    return 'This data does not arrive from the member. The page will show it as soon as it does.';
   }
   if (overview.value === undefined || overview.value.leaderId !== undefined) return messageOf(error);
   return (

@@ -229,6 +229,8 @@ export type KeysCalls = {
     request: RestoreRequest & {
       readonly seenRevision: number;
       readonly keepsNewer?: boolean | undefined;
+      /** Whether `newer` includes the keys that the preview had no need to change. Only the last step then has it. */
+      readonly namesAllNewer?: boolean | undefined;
       readonly from?: BytesArgument | undefined;
     };
     response: {

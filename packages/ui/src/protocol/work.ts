@@ -274,9 +274,12 @@ export type WorkCalls = {
       revision: number;
     };
   };
-  /** Fails with `conflict` if the job has been written, claimed or delayed since `seenRevision`. */
+  /**
+   * Fails with `conflict` if the job has been written, claimed or delayed since `seenRevision`. A removal whose
+   * `seenState` is waiting, delayed or running only needs the same job, which may run only if it was seen running.
+   */
   'job/change': {
-    request: { queue: string; id: string; change: JobChange; seenRevision: number };
+    request: { queue: string; id: string; change: JobChange; seenRevision: number; seenState?: JobState | undefined };
     response: EmptyObject;
   };
   repeats: { request: { queue: string; after?: string | undefined }; response: Paged<RepeatRow> };

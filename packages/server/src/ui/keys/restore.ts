@@ -90,7 +90,9 @@ function ifUnchanged(change: Difference): Operation {
 /** Finds the writes of the step that begins at `given.from`. */
 function* planStep(
   view: BrowseView,
-  given: RestoreArguments & { readonly from: Key; readonly keepsNewer?: boolean | undefined },
+  given: RestoreArguments & { readonly from: Key } & {
+    readonly [Flag in 'keepsNewer' | 'namesAllNewer']?: boolean | undefined;
+  },
   context: PageCallContext,
 ): IncrementalTask<{ changes: Difference[]; skipped: number; done: number; newer: Set<Key>; next: Key | undefined }> {
   const steps = new RestoreSteps();
@@ -110,16 +112,18 @@ function* planStep(
 
   // A key that was right in the preview may be wrong by now. Here and below, the first step checks for all steps, so
   // that a refusal comes before any write. Each later step checks only its own keys.
-  if (given.keepsNewer !== true) {
-    yield* visit(view, { ...given, seenRevision: view.revision }, given.from, {
+  const findNewer = (first: Key): IncrementalTask<Key | undefined> =>
+    visit(view, { ...given, seenRevision: view.revision }, first, {
       visit: (one) => {
         if (stateOf(view, given, one) === 'newer') step.newer.add(one.key);
-        return given.from === '' || next === undefined || one.key < next;
+        return first === '' || next === undefined || one.key < next;
       },
       shouldStop: () => false,
     });
+  if (given.keepsNewer !== true) {
+    yield* findNewer(given.from);
     if (step.newer.size > 0) throw conflict(CHANGED, newerKeysOf(step.newer));
-  }
+  } else if (given.namesAllNewer === true && next === undefined) yield* findNewer('');
 
   if (given.from === '' && next !== undefined) {
     const all = new RestoreSteps();
@@ -176,7 +180,13 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
   ),
 
   'keys/restore': write(
-    shape({ ...RESTORE_ARGUMENTS, seenRevision: revision, keepsNewer: checks.optional(checks.flag), from }),
+    shape({
+      ...RESTORE_ARGUMENTS,
+      seenRevision: revision,
+      keepsNewer: checks.optional(checks.flag),
+      namesAllNewer: checks.optional(checks.flag),
+      from,
+    }),
     async (given, context) => {
       const { changes, skipped, done, newer, next, latest } = await browse(context, (view) =>
         planStep(view, given, context),
@@ -193,7 +203,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
         restored: changes.length - overtaken.length,
         skipped,
         alreadyRestored: done || undefined,
-        newer: newerKeysOf(newer),
+        newer: given.namesAllNewer === true && next !== undefined ? undefined : newerKeysOf(newer),
         next: optionalKey(next),
       };
     },

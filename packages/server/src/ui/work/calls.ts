@@ -61,8 +61,14 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
   ),
   job: read({ queue: name, id: name }, showJob),
   'job/change': write(
-    { queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove'), seenRevision },
-    (given, context) => emptyResponseAfter(changeJob(given, context)),
+    {
+      queue: name,
+      id: name,
+      change: checks.oneOf('retry', 'promote', 'remove'),
+      seenRevision,
+      seenState: checks.optional(state),
+    },
+    (given: WorkCalls['job/change']['request'], context) => emptyResponseAfter(changeJob(given, context)),
   ),
   'job/add': write(
     {

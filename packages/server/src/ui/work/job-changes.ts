@@ -1,11 +1,12 @@
 /** Adds or changes one job. A request that is repeated, or that rests on an old view of the job, changes nothing. */
-import { when } from '@quorate/api';
+import { type Condition, when } from '@quorate/api';
 import { QueueKeys, removeJob } from '@quorate/api/internal';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
 
 type Add = WorkCalls['job/add'];
+type Change = WorkCalls['job/change']['request'];
 /** `json` is the parsed value. */
 type NewJob = Omit<Add['request'], 'json'> & { readonly json: unknown };
 
@@ -22,14 +23,23 @@ export async function addJob(request: NewJob, { store, signal }: PageCallContext
 
 const STATE_FOR = { retry: 'failed ', promote: 'delayed ', remove: '' } as const;
 
-export async function changeJob(
-  { queue, id, change, seenRevision }: WorkCalls['job/change']['request'],
-  { store, signal }: PageCallContext,
-): Promise<void> {
+function guardsOf(keys: QueueKeys, { id, change, seenRevision, seenState }: Change): Condition[] {
+  const isUnwritten = (kind: Parameters<QueueKeys['of']>[0]): Condition =>
+    when.modRevision(keys.of(kind, id), '<', seenRevision + 1);
+  const hasNotEnded = [isUnwritten('failed'), isUnwritten('.queue/results')];
+  if (change !== 'remove' || seenState === undefined || seenState === 'failed' || seenState === 'done') {
+    return [...hasNotEnded, isUnwritten('jobs'), isUnwritten('claims'), isUnwritten('delays')];
+  }
+
+  // A job that keeps being postponed is written more often than a user can confirm its removal.
+  const isSameJob = when.createRevision(keys.of('jobs', id), '<', seenRevision + 1);
+  return [...hasNotEnded, isSameJob, ...(seenState === 'running' ? [] : [when.absent(keys.of('claims', id))])];
+}
+
+export async function changeJob(request: Change, { store, signal }: PageCallContext): Promise<void> {
+  const { queue, id, change } = request;
   const keys = new QueueKeys(queue);
-  const guards = (['jobs', 'claims', 'delays', 'failed', '.queue/results'] as const).map((kind) =>
-    when.modRevision(keys.of(kind, id), '<', seenRevision + 1),
-  );
+  const guards = guardsOf(keys, request);
   const isAsSeen = async (): Promise<boolean> =>
     (
       await store

@@ -42,7 +42,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
           </strong>{' '}
           {isUp
             ? healthSentence(overview)
-            : `${nameOf(overview, selfId)}, which serves this page, is not responding. The state of the other members is unknown.`}
+            : `${nameOf(overview, selfId)}, which serves this page, has stopped reporting.${overview.members.length > 1 ? ' The state of the other members is unknown.' : ''}`}
         </p>
         <p class="facts-line muted">{facts.map((fact) => fact && <span key={fact}>{fact}</span>)}</p>
       </div>

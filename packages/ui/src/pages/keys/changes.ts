@@ -23,12 +23,14 @@ export interface RestoredKeys {
   readonly lastRestored: number;
 }
 
+function shortName(key: JsonBytes): string {
+  const name = visibleText(key);
+  return name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name;
+}
+
 /** Returns "a and b have changed", or "a, b, c, d, e, and 7 more have changed". */
 export function haveChanged({ count, keys }: NewerKeys): string {
-  const names = keys
-    .slice(0, NAMED_KEYS_MAX)
-    .map(visibleText)
-    .map((name) => (name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name));
+  const names = keys.slice(0, NAMED_KEYS_MAX).map(shortName);
   if (count > names.length) names.push(`${formatNumber(count - names.length)} more`);
   return `${new Intl.ListFormat('en').format(names)} ${count === 1 ? 'has' : 'have'} changed`;
 }
@@ -125,9 +127,8 @@ export async function saveKey(
   const key = toArgument(name);
   try {
     const { revision } = await call('keys/put', { key, value: toArgument(value), ...condition });
-    toastWrite(condition.ifRevision === 0 ? 'Created the key.' : `Saved as ${atRevision(revision)}.`, revision, {
-      keys: [key],
-    });
+    const verb = condition.ifRevision === 0 ? 'Created' : 'Saved';
+    toastWrite(`${verb} ${shortName(name)} as ${atRevision(revision)}.`, revision, { keys: [key] });
   } catch (error) {
     if (!(error instanceof CallError && error.code === 'conflict')) throw error;
     const { found } = await call('keys/get', { key });

@@ -81,7 +81,7 @@ function ComparisonResult({
           )}
           {next && (
             <div class="row">
-              <Button small onClick={() => setFirst(next)}>
+              <Button small repeats onClick={() => setFirst(next)}>
                 Next page
               </Button>
             </div>

@@ -125,7 +125,7 @@ export function formatsOf(value: JsonBytes): readonly [Format, ...Format[]] {
 export function formatValue(value: JsonBytes, format: Format): string {
   if (format === 'hex' || value.text === undefined) return hexOf(fromBase64(value.base64));
   // JSON of several lines keeps its own layout, which an edit would otherwise replace unseen.
-  const indents = format === 'json' && !/[\r\n]/.test(value.text) && jsonError(value.text) === undefined;
+  const indents = format === 'json' && !/[\r\n]/.test(value.text.trimEnd()) && jsonError(value.text) === undefined;
   return indents ? indentJson(value.text) : value.text;
 }
 

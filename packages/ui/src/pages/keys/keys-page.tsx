@@ -25,7 +25,7 @@ import { KeyPanel } from './key-panel.js';
 import { idOf, KeyTable, type ListingRow, nameOf, Paging } from './key-table.js';
 import {
   type FolderListing,
-  isLive,
+  followsAllWrites,
   type ListingQuery,
   type SearchTarget,
   useFolder,
@@ -139,7 +139,7 @@ function SearchTable({
   return (
     <Loaded resource={resource}>
       {({ hits, searched, keys, next, isDone, latest }) => {
-        const isDated = listed.revision === undefined && !isLive(searched);
+        const isDated = listed.revision === undefined && !followsAllWrites(searched);
         const count = formatCount(searched, 'key') + (isDated ? ` at ${atRevision(latest)}` : '');
         const progress = `Searching… ${formatNumber(searched)}${keys === undefined ? '' : ` of ${formatNumber(keys)}`} keys`;
         const again = isDone && isDated && (

@@ -14,7 +14,7 @@ const PAGE_ROWS = 200;
 const LIVE_KEYS_MAX = 10_000;
 
 /** Whether a search or a size follows other clients' writes. Both visit every key, which is costly for many. */
-export function isLive(keys: number): boolean {
+export function followsAllWrites(keys: number): boolean {
   return keys <= LIVE_KEYS_MAX;
 }
 
@@ -87,7 +87,7 @@ export function useSizes(
     revision,
     prefixes.map(({ base64 }) => base64).join(),
   ]);
-  useLiveReload(resource, revision === undefined, isLive(folder.keys ?? 0));
+  useLiveReload(resource, revision === undefined, followsAllWrites(folder.keys ?? 0));
   return resource.data?.sizes;
 }
 
@@ -124,6 +124,6 @@ export function useSearch(
   };
 
   const resource = useResource(load, [prefix.base64, from?.base64, revision, text, where]);
-  useLiveReload(resource, revision === undefined, isLive(resource.data?.searched ?? 0));
+  useLiveReload(resource, revision === undefined, followsAllWrites(resource.data?.searched ?? 0));
   return resource.isLoading && partial ? { ...resource, data: { ...partial, isDone: false } } : resource;
 }

@@ -3,11 +3,11 @@ import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
-import { useResource } from '../../common/resource.js';
+import { useCall, useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
 import { AllDone, Button, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
-import type { NewerKeys, RestorePreview } from '../../protocol/keys.js';
-import { haveChanged, newerSentence, restore, toastWrite } from './changes.js';
+import type { NewerKeys, RestorePreview, Scope } from '../../protocol/keys.js';
+import { haveChanged, newerSentence, type RestoredKeys, restore, toastWrite } from './changes.js';
 import { Differences } from './differences.js';
 import { atRevision, type KeyOrPrefix, KeyOrPrefixName, scopeOf } from './parts.js';
 
@@ -156,6 +156,13 @@ function Preview(props: Restore & { data: RestorePreview; progress: number | und
   );
 }
 
+function report({ restored, newer, lastRestored, revision }: RestoredKeys, undoScope: Scope | undefined): void {
+  const text = `Put back ${formatCount(restored, 'key')}.${newerSentence(newer)}`;
+  // Undo takes back one transaction.
+  if (restored > 0 && restored === lastRestored && undoScope) toastWrite(text, revision, undoScope);
+  else toast(text, { isError: newer.count > 0 });
+}
+
 export function RestoreDialog(props: Restore & { readonly onClose: () => void }): VNode {
   const { place, revision, seenRevision, onClose } = props;
   const [dropsLeases, setDropsLeases] = useState(false);
@@ -173,16 +180,22 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
     (shown.preview ??= await call('keys/restore-preview', request, abort));
   const resource = useResource(load, [shown], { keepsPrevious: true });
   const preview = resource.data;
+  const skipsRefused = refusal?.isOn;
+  const otherKeys = useCall(
+    'keys/restore-preview',
+    skipsRefused ? { ...request, seenRevision: preview?.latest } : undefined,
+  );
 
   const run = async (): Promise<void> => {
-    const keepsNewer = seenRevision !== undefined || refusal?.isOn;
+    const keepsNewer = seenRevision !== undefined || skipsRefused;
     try {
-      const confirmed = { ...request, seenRevision: seenRevision ?? preview?.latest ?? 0, keepsNewer };
-      const { restored, newer, lastRestored, revision: at } = await restore(confirmed, setProgress, closing.signal);
-      const text = `Put back ${formatCount(restored, 'key')}.${newerSentence(newer)}`;
-      // Undo takes back one transaction.
-      if (restored > 0 && restored === lastRestored && !preview?.isFinal) toastWrite(text, at, scope);
-      else toast(text, { isError: newer.count > 0 });
+      const confirmed = {
+        ...request,
+        seenRevision: seenRevision ?? preview?.latest ?? 0,
+        keepsNewer,
+        namesAllNewer: skipsRefused,
+      };
+      report(await restore(confirmed, setProgress, closing.signal), preview?.isFinal ? undefined : scope);
       setParams({ revision: undefined, time: undefined, before: undefined, after: undefined });
     } catch (error) {
       setProgress(undefined);
@@ -207,8 +220,8 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
       key={round}
       wide
       title={titleOf(props)}
-      action={refusal?.isOn ? 'Put back the other keys' : actionOf(preview)}
-      disabled={(totalOf(preview) === 0 && !preview?.isMore) || resource.isLoading || refusal?.isOn === false}
+      action={skipsRefused ? 'Put back the other keys' : actionOf(preview)}
+      disabled={(totalOf(preview) === 0 && !preview?.isMore) || resource.isLoading || skipsRefused === false}
       notice={
         refusal && (
           <Refusal {...refusal} onChange={(isOn) => setRefusal({ ...refusal, isOn })} onPreview={previewAgain} />
@@ -217,7 +230,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
       onAction={run}
       onClose={onClose}
     >
-      <Loaded resource={resource}>
+      <Loaded resource={skipsRefused ? otherKeys : resource}>
         {(data) => <Preview {...props} data={data} progress={progress} leaseChoice={leaseChoice} />}
       </Loaded>
     </Dialog>

@@ -1,7 +1,7 @@
 /** Adds a job to a queue, and retries or removes its failed jobs or those of one group. */
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { call } from '../../common/calls.js';
+import { call, isTransient } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { Button, confirm, Dialog, Field, KeyText, toast } from '../../kit/index.js';
@@ -153,7 +153,7 @@ export function AddJob(props: {
     value: fields[name],
     onInput: (event) => setFields({ ...fields, [name]: (event.currentTarget as HTMLInputElement).value }),
   });
-  const [once] = useState(randomId);
+  const [once, setOnce] = useState(randomId);
   const problem = problemOf(fields.json);
 
   const add = async (): Promise<void> => {
@@ -166,6 +166,10 @@ export function AddJob(props: {
       group: fields.group || undefined,
       delayMs,
       priority,
+    }).catch((error: unknown) => {
+      // The store would repeat its refusal for the same `once`.
+      if (!isTransient(error)) setOnce(randomId());
+      throw error;
     });
 
     toast(isRepeat ? 'The earlier request had added the job, so this one has changed nothing.' : 'Job added.');

@@ -151,6 +151,10 @@ function Details(props: {
   );
 }
 
+function pendingPartsOf(pending: number, total: number): string {
+  return total === 1 ? 'its only part' : `${formatNumber(pending)} of its ${formatCount(total, 'part')}`;
+}
+
 function close(): void {
   setParams({ job: undefined });
 }
@@ -179,14 +183,14 @@ export function JobPanel(props: {
   const found = useCall('job', { queue, id }, POLLING);
   const { job: shown, parts, ahead } = found.data ?? {};
   const state = shown?.state;
-  const pending = parts?.pending
-    ? `${formatNumber(parts.pending)} of its ${formatCount(shown?.parts ?? 0, 'part')}`
-    : undefined;
+  const pending = parts?.pending ? pendingPartsOf(parts.pending, shown?.parts ?? 0) : undefined;
   const obstacle = pending ?? (shown?.waitsForParts ? 'its parts' : counts && obstacleOf(counts, workers, ahead));
 
   const apply = async (change: JobChange): Promise<void> => {
-    await withSameGuard([change, queue, id], found.data?.revision ?? 0, (seenRevision) =>
-      call('job/change', { queue, id, change, seenRevision }),
+    const revision = found.data?.revision ?? 0;
+    // A repeated request has an older revision, to which the state on the screen does not belong.
+    await withSameGuard([change, queue, id], revision, (seenRevision) =>
+      call('job/change', { queue, id, change, seenRevision, seenState: seenRevision === revision ? state : undefined }),
     );
     const rest = change !== 'remove' && obstacle ? ` The job still waits for ${obstacle}.` : '';
     const isCheck = change === 'promote' && shown?.waitsForParts;

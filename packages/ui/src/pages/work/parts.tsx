@@ -54,10 +54,15 @@ export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): V
       <Button small disabled={after === undefined} onClick={() => setParams({ after: undefined })}>
         First page
       </Button>
-      <Button small disabled={after === undefined || !earlier} onClick={() => setParams({ after: earlier?.after })}>
+      <Button
+        small
+        repeats
+        disabled={after === undefined || !earlier}
+        onClick={() => setParams({ after: earlier?.after })}
+      >
         Previous page
       </Button>
-      <Button small disabled={next === undefined || next === after} onClick={forward}>
+      <Button small repeats disabled={next === undefined || next === after} onClick={forward}>
         Next page
       </Button>
     </>

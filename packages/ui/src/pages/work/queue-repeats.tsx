@@ -44,7 +44,7 @@ export function Repeats({ queue }: { readonly queue: string }): VNode | null {
       <Button small disabled={after === undefined} onClick={() => setAfter(undefined)}>
         First repeats
       </Button>
-      <Button small disabled={next === undefined} onClick={() => setAfter(next)}>
+      <Button small repeats disabled={next === undefined} onClick={() => setAfter(next)}>
         Next repeats
       </Button>
     </>

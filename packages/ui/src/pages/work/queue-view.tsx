@@ -21,12 +21,12 @@ import {
   Table,
   Tabs,
   Time,
-  toast,
 } from '../../kit/index.js';
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
 import { LIST_POLLING, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
+import { usePauseToggle } from './pause-toggle.js';
 import { Groups } from './queue-groups.js';
 import { Repeats } from './queue-repeats.js';
 import { OldestAge, QueueState, STATE_LABELS, STATES } from './queue-state.js';
@@ -115,16 +115,15 @@ function workerColumns(workers: readonly Worker[]): readonly Column<Worker>[] {
   ];
 }
 
-function FindJob({ queue }: { readonly queue: string }): VNode {
+function FindJob(): VNode {
   const [id, setId] = useState('');
-  const open = async (event: Event): Promise<void> => {
+  const open = (event: Event): void => {
     event.preventDefault();
-    // A pasted id often brings a space with it, but an id may also have one.
-    const isAsTyped = id === id.trim() || (await call('job', { queue, id }).catch(() => undefined))?.job !== undefined;
-    if (id !== '') setParams({ job: isAsTyped ? id : id.trim() });
+    // A pasted id often brings a space with it.
+    if (id.trim() !== '') setParams({ job: id.trim() });
   };
   return (
-    <form onSubmit={(event) => void open(event)}>
+    <form onSubmit={open}>
       <SearchInput label="Open a job by its id" value={id} onInput={setId} />
     </form>
   );
@@ -134,10 +133,10 @@ function setGroup(group: string): void {
   setParams({ group: group || undefined, after: undefined }, { replace: true });
 }
 
-function Filters({ queue }: { readonly queue: string }): VNode {
+function Filters(): VNode {
   return (
     <div class="row">
-      <FindJob queue={queue} />
+      <FindJob />
       <div>
         <SearchInput label="Show one group" value={route.value.params.group ?? ''} onInput={setGroup} isSecond />
       </div>
@@ -226,11 +225,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
 
   const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
-  const toggle = async (): Promise<void> => {
-    await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
-    toast(queue?.paused ? 'Queue resumed.' : 'Queue paused.');
-    await details.reload();
-  };
+  const toggle = usePauseToggle('Queue', queue?.paused, (change) => call('queue/change', { name, change }), reload);
 
   const summary = queue && <Summary queue={queue} />;
   const actions = queue && state && (
@@ -259,7 +254,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
               <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
-                <Filters queue={name} />
+                <Filters />
                 <ListActions
                   queue={name}
                   state={state}

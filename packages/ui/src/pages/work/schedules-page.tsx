@@ -41,6 +41,7 @@ import {
   timeWidth,
 } from './parts.js';
 import { describeCron } from './pattern.js';
+import { usePauseToggle } from './pause-toggle.js';
 import { randomId, withSameGuard } from './same-guard.js';
 
 /** Number of runs that a schedule records. */
@@ -267,11 +268,12 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
   const shown = found.data?.schedule;
 
   const reload = (): Promise<unknown> => Promise.all([found.reload(), onChange()]);
-  const toggle = async (): Promise<void> => {
-    await call('schedule/change', { name, change: shown?.paused ? 'resume' : 'pause' });
-    toast(shown?.paused ? 'Schedule resumed.' : 'Schedule paused.');
-    await reload();
-  };
+  const toggle = usePauseToggle(
+    'Schedule',
+    shown?.paused,
+    (change) => call('schedule/change', { name, change }),
+    reload,
+  );
 
   const trigger = async (): Promise<void> => {
     const { isRepeat } = await withSameGuard(['trigger', name], randomId(), (once) =>
