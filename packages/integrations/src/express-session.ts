@@ -66,9 +66,9 @@ export class SessionStore extends Base {
   }
 
   async #set(id: string, data: SessionData): Promise<void> {
+    if (this.#storedIds.get(data) === id) return await this.#sessions.replace(id, data);
     // The write may give the key another lease.
     this.#sessions.loaded.delete(data);
-    if (this.#storedIds.get(data) === id) return await this.#sessions.replace(id, data);
     await this.#sessions.set(id, data);
     // A request may save its new session early, and again at its end. Only the session of a request has an `id`.
     if ((data as Partial<session.Session>).id === id) this.#storedIds.set(data, id);

@@ -96,8 +96,10 @@ export class WebSessions<Session extends StoredSession> {
   async replace(id: string, session: Session): Promise<void> {
     const key = this.keys.prefix + id;
     const ttlMs = this.#ttlMsOf(session);
-    if (ttlMs <= 0) return void (await this.keys.delete(id));
-    const put = op.put(key, JSON.stringify(session), ttlOptions(ttlMs));
+    const keepsLease = hasExpiry(session, this.loaded.get(session)?.storedExpires);
+    if (!keepsLease) this.loaded.delete(session);
+    if (!keepsLease && ttlMs <= 0) return void (await this.keys.delete(id));
+    const put = op.put(key, JSON.stringify(session), keepsLease ? { keepLease: true } : ttlOptions(ttlMs));
     const send = async (): Promise<boolean> =>
       (await this.keys.write((store) => store.txn().when(when.exists(key)).do(put).commit())).succeeded;
     await this.keys.order.write(id, { extent: EXTENT.existingValue, send });
@@ -199,9 +201,7 @@ export class WebSessions<Session extends StoredSession> {
     const renewable = { lease: found.lease, storedExpires: stored.cookie?.expires };
     if (differsOnlyInExpiry(stored, next) && (await this.#renew(store, renewable, next))) return 'written';
 
-    // A program that loads and saves a session outside a request has the stored expiry, which a renewal may have passed.
-    const [before, after] = [stored, next].map(({ cookie }) => new Date(cookie?.expires ?? NaN).getTime());
-    const keepsLease = before === after && found.lease !== 0n;
+    const keepsLease = found.lease !== 0n && hasExpiry(next, stored.cookie?.expires);
     const ttlMs = Math.max(1, this.#ttlMsOf(next));
     if (!keepsLease && this.#knownLeases.has(found.lease)) this.#knownLeases.set(found.lease, Math.ceil(ttlMs / 1_000));
     const options = keepsLease ? { keepLease: true } : ttlOptions(ttlMs);
@@ -220,6 +220,14 @@ export class WebSessions<Session extends StoredSession> {
  */
 function timeOf(store: Store, lease: bigint): Promise<TimeToLive> {
   return BasicStore.backendOf(store).leases.timeToLive(lease, { keys: false, ofKey: true });
+}
+
+/**
+ * Whether a session still has the expiry with which it was stored. A program that loads and saves a session outside a
+ * request leaves that expiry as it is. The write must then keep the lease, which a renewal may have extended.
+ */
+function hasExpiry({ cookie }: StoredSession, stored: Renewable['storedExpires']): boolean {
+  return new Date(cookie?.expires ?? NaN).getTime() === new Date(stored ?? NaN).getTime();
 }
 
 /** Returns a cookie's JSON without the fields that every request changes. @fastify/session has the second. */

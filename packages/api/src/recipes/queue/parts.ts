@@ -51,7 +51,9 @@ export interface PartEnd {
 }
 
 export const WAITS_FOR_PARTS = 'parts';
-/** Milliseconds between two checks of a parent's parts. The parent counts as ready until a worker has made the check. */
+/**
+ * Milliseconds between two checks of a parent's parts. The parent counts as ready until a worker has made the check.
+ */
 const CHECK_MS = 3_600_000;
 /** The record of a part that has ended sorts after this text, and that of a pending part before it. */
 const ENDED = '{"s';
