@@ -5,7 +5,7 @@
  * `cookie.expires` then falls behind, so a read near that expiry asks the lease. Once half of the stored time is over,
  * the session is written again, so the reads of an active session never need to ask.
  */
-import { op, type Store, type TimeToLive, when } from '@quorate/api';
+import { op, type PutSettings, type Store, type TimeToLive, when } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
 import { BasicStore } from '@quorate/api/internal';
 import { ADAPTER_CHECKS, type AdapterOptions, type Created, PrefixedStore, ttlOptions } from './prefixed-store.js';
@@ -99,7 +99,8 @@ export class WebSessions<Session extends StoredSession> {
     const keepsLease = hasExpiry(session, this.loaded.get(session)?.storedExpires);
     if (!keepsLease) this.loaded.delete(session);
     if (!keepsLease && ttlMs <= 0) return void (await this.keys.delete(id));
-    const put = op.put(key, JSON.stringify(session), keepsLease ? { keepLease: true } : ttlOptions(ttlMs));
+    const settings: PutSettings = keepsLease ? { keepLease: true } : ttlOptions(ttlMs);
+    const put = op.put(key, JSON.stringify(session), settings);
     const send = async (): Promise<boolean> =>
       (await this.keys.write((store) => store.txn().when(when.exists(key)).do(put).commit())).succeeded;
     await this.keys.order.write(id, { extent: EXTENT.existingValue, send });

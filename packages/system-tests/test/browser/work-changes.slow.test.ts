@@ -99,6 +99,17 @@ browserTest(
       }
     }
     assert.deepEqual(sent, ['job/change', 'queue/change', 'schedule/trigger', 'schedule/change']);
+
+    const page = await open('queues?name=changes/double');
+    page.on('request', (request) => request.url().endsWith('/change') && sent.push('triple'));
+    await page.getByRole('button', { name: 'Resume' }).hover();
+    for (const clickCount of [1, 2, 3]) {
+      await page.mouse.down({ clickCount });
+      await page.mouse.up({ clickCount });
+      await page.waitForTimeout(270);
+    }
+    await sees(page, 'Queue resumed.');
+    assert.deepEqual(sent.slice(4), ['triple']);
     await store.queue('changes/double').destroy();
   },
   PLAIN,
@@ -118,6 +129,11 @@ browserTest(
     await sees(page, LOST);
     await waitUntil(async () => runs === 1 && (await queue.counts()).running === 0, 'the job is done');
 
+    // A refusal in between must not make the page forget the request that has arrived.
+    await page.getByRole('dialog').getByLabel('Group').fill('g'.repeat(300));
+    await press(page, 'Add the job');
+    await sees(page, '256 characters');
+    await page.getByRole('dialog').getByLabel('Group').fill('');
     await press(page, 'Add the job');
     await sees(page, 'The earlier request had added the job');
     const { waiting, running } = await queue.counts();

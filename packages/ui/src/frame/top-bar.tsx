@@ -1,6 +1,7 @@
 /** The bar above every page: breadcrumbs, the command palette's button, and the connection status. */
 import { computed } from '@preact/signals';
 import { Fragment, type VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import { call } from '../common/calls.js';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
@@ -121,7 +122,16 @@ function Outage({ lastHeardAt }: { readonly lastHeardAt: number }): VNode {
   const ask = (): Promise<unknown> => call('session', {}, AbortSignal.timeout(PROBE_MS));
   // The playground responds even without members.
   const probe = useResource(isPlayground ? undefined : ask, [], { everyMs: PROBE_MS });
-  const responds = probe.data !== undefined && probe.error === undefined;
+  const hasResponded = probe.data !== undefined && probe.error === undefined;
+  const [responds, setResponds] = useState(false);
+  // A member that has just restarted responds before the stream's next retry, so the stream gets its chance first.
+  useEffect(() => {
+    setResponds(false);
+    if (!hasResponded) return undefined;
+    resume();
+    const timer = setTimeout(() => setResponds(true), PROBE_MS);
+    return () => clearTimeout(timer);
+  }, [hasResponded]);
   return (
     <div class="strip warn">
       <Icon name="alert" />

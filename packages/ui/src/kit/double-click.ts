@@ -10,6 +10,8 @@ const CONTROLS = 'button, a, [role=button], [role=option]';
 
 /** The last click that counted. */
 let previous: { readonly click: MouseEvent; readonly control: Element | null } | undefined;
+/** Time of the last click, whether it counted or not. The third click of a triple click is soon after the second. */
+let lastClickAt = 0;
 let isRepeat = false;
 
 function controlOf(event: Event): Element | null {
@@ -24,7 +26,7 @@ function repeatsPrevious(press: MouseEvent): boolean {
   if (control?.hasAttribute('data-repeats') && control.isEqualNode(controlOf(press))) return false;
 
   // `detail` follows the system's setting for double clicks, but some browsers do not count taps.
-  const isSoon = press.detail === 2 || press.timeStamp - click.timeStamp < DOUBLE_CLICK_MS;
+  const isSoon = [2, 3].includes(press.detail) || press.timeStamp - lastClickAt < DOUBLE_CLICK_MS;
   return isSoon && Math.hypot(press.clientX - click.clientX, press.clientY - click.clientY) <= SLIP_MAX;
 }
 
@@ -33,6 +35,7 @@ function guard(event: MouseEvent): void {
   if (event.detail === 0) return;
   if (event.type === 'mousedown') isRepeat = repeatsPrevious(event);
   else if (!isRepeat) previous = { click: event, control: controlOf(event) };
+  if (event.type === 'click') lastClickAt = event.timeStamp;
 
   if (!isRepeat) return;
   event.preventDefault();

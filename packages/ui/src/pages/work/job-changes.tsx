@@ -154,6 +154,7 @@ export function AddJob(props: {
     onInput: (event) => setFields({ ...fields, [name]: (event.currentTarget as HTMLInputElement).value }),
   });
   const [once, setOnce] = useState(randomId);
+  const mayHaveArrived = useRef(false);
   const problem = problemOf(fields.json);
 
   const add = async (): Promise<void> => {
@@ -167,8 +168,9 @@ export function AddJob(props: {
       delayMs,
       priority,
     }).catch((error: unknown) => {
-      // The store would repeat its refusal for the same `once`.
-      if (!isTransient(error)) setOnce(randomId());
+      // The store would repeat its refusal for the same `once`. But after a lost response, only that id stops a duplicate.
+      mayHaveArrived.current ||= isTransient(error);
+      if (!mayHaveArrived.current) setOnce(randomId());
       throw error;
     });
 

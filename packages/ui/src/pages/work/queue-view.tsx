@@ -115,15 +115,16 @@ function workerColumns(workers: readonly Worker[]): readonly Column<Worker>[] {
   ];
 }
 
-function FindJob(): VNode {
+function FindJob({ queue }: { readonly queue: string }): VNode {
   const [id, setId] = useState('');
-  const open = (event: Event): void => {
+  const open = async (event: Event): Promise<void> => {
     event.preventDefault();
-    // A pasted id often brings a space with it.
-    if (id.trim() !== '') setParams({ job: id.trim() });
+    // A pasted id often brings a space with it, but an id may also have one.
+    const isAsTyped = id === id.trim() || (await call('job', { queue, id }).catch(() => undefined))?.job !== undefined;
+    if (id !== '') setParams({ job: isAsTyped ? id : id.trim() });
   };
   return (
-    <form onSubmit={open}>
+    <form onSubmit={(event) => void open(event)}>
       <SearchInput label="Open a job by its id" value={id} onInput={setId} />
     </form>
   );
@@ -133,10 +134,10 @@ function setGroup(group: string): void {
   setParams({ group: group || undefined, after: undefined }, { replace: true });
 }
 
-function Filters(): VNode {
+function Filters({ queue }: { readonly queue: string }): VNode {
   return (
     <div class="row">
-      <FindJob />
+      <FindJob queue={queue} />
       <div>
         <SearchInput label="Show one group" value={route.value.params.group ?? ''} onInput={setGroup} isSecond />
       </div>
@@ -254,7 +255,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
               <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
-                <Filters />
+                <Filters queue={name} />
                 <ListActions
                   queue={name}
                   state={state}
