@@ -26,7 +26,7 @@ function repeatsPrevious(press: MouseEvent): boolean {
   if (control?.hasAttribute('data-repeats') && control.isEqualNode(controlOf(press))) return false;
 
   // `detail` follows the system's setting for double clicks, but some browsers do not count taps.
-  const isSoon = [2, 3].includes(press.detail) || press.timeStamp - lastClickAt < DOUBLE_CLICK_MS;
+  const isSoon = press.detail === 2 || press.timeStamp - lastClickAt < DOUBLE_CLICK_MS;
   return isSoon && Math.hypot(press.clientX - click.clientX, press.clientY - click.clientY) <= SLIP_MAX;
 }
 

@@ -168,7 +168,8 @@ export function AddJob(props: {
       delayMs,
       priority,
     }).catch((error: unknown) => {
-      // The store would repeat its refusal for the same `once`. But after a lost response, only that id stops a duplicate.
+      // The store would repeat its refusal for the same `once`. But after a lost response, only that id stops a
+      // duplicate.
       mayHaveArrived.current ||= isTransient(error);
       if (!mayHaveArrived.current) setOnce(randomId());
       throw error;
