@@ -19,6 +19,7 @@ export type {
   Lease as AnyLease,
   Leases as AnyLeases,
   LockOptions,
+  MemoOptions,
   NewJob,
   NewJobOptions,
   OnceOptions,
