@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeTextFile, editDistance, nearest } from '@quorate/api/common';
+import { VERSIONS } from '@quorate/transport/wire';
 import * as fc from 'fast-check';
 import { backupOptions } from '../../src/config/backup-settings.js';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';
@@ -315,6 +316,14 @@ test('an unknown variable with a prefix that other programs share causes a warni
     '.env line 10: SERVICE_KEY_MAXLEN is not a setting; did you mean SERVICE_KEY_MAX_LEN?',
     '.env line 12: service_debugs is not a setting; did you mean SERVICE_DEBUG?',
   ]);
+});
+
+test('QUORATE_CLUSTER_VERSION_MAX is refused below the lowest version that members speak', () => {
+  const files = [-1, 0].map((step) => `${SEED_FILE}QUORATE_CLUSTER_VERSION_MAX=${VERSIONS.lowest + step}\n`);
+  assert.deepEqual(
+    files.map((file) => parse({ file }).ok),
+    [false, true],
+  );
 });
 
 test('a misspelt variable that would leave a member alone or open is refused', () => {

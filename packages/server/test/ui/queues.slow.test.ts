@@ -232,7 +232,6 @@ const reads = (name: string): Record<string, object> => ({
   'queue/groups': { name },
   jobs: { queue: name, state: 'waiting' },
   job: { queue: name, id: 'j' },
-  repeats: { queue: name },
   schedule: { name },
 });
 
@@ -256,6 +255,7 @@ test('users can view and change only the queues and schedules that their permiss
   const names = ['a/q', 'ab', 'b/q', 'é/q'];
   const running = names.map((name) => store.schedule(name, '0 0 1 1 *', () => {}, { signal: stopping.signal }));
   for (const name of names) await store.queue(name).add('secret', { id: 'j' });
+  for (const name of names) await store.queue(name).repeat('r', { pattern: '@daily', value: 0 });
   await waitUntil(async () => (await store.schedules()).length === names.length);
   stopping.abort();
   await Promise.all(running);
@@ -276,6 +276,10 @@ test('users can view and change only the queues and schedules that their permiss
   const denied = '403 permission-denied';
   const results = [reads('é/q'), writes('é/q'), reads('b/q'), writes('b/q'), reads('none'), writes('a/q')];
   assert.deepEqual(await Promise.all(results.map(outcomes)), ['200', denied, denied, denied, denied, '200']);
+  assert.deepEqual(
+    [await outcomes({ repeats: { queue: 'é/q' } }), await outcomes({ repeats: { queue: 'ab' } })],
+    ['200', denied],
+  );
 });
 
 const affected = (...names: string[]): object => ({ count: names.length, names, isMore: false });

@@ -1,6 +1,8 @@
 /** The reads that show a queue to people: counts, jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
+import { prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
+import { shareDeadline } from '../../common/bounds.js';
 import { octets } from '../../common/octets.js';
 import { type FieldTypes, fieldsOf, parseRecord, truncateText } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
@@ -23,6 +25,7 @@ import {
   textOfJob,
 } from './keys.js';
 import { haveEnded, WAITS_FOR_PARTS } from './parts.js';
+import { QueueReader } from './reader.js';
 import type { QueueWorker } from './worker-lease.js';
 
 /** A job that is done is deleted, unless its queue has `keepDoneMs`. */
@@ -125,17 +128,10 @@ export async function stateCountsOf(
   const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;
   const repeats = kinds.slice(0, 3).map((kind) => keys.of(kind, REPEAT_IDS));
   const prefixes = [...repeats, ...kinds.map((kind) => keys.of(kind, '')), keys.workers];
-  const reads = [...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused)];
-  // Two halves fit a server that allows as few operations as a job's claim needs.
-  const halves = [reads.slice(0, 5), reads.slice(5)].map((half) => op.txn([], half));
-  const { results } = await store
-    .txn()
-    .do(...halves)
-    .commit(call);
+  const ranges = [...prefixes.map((prefix) => prefixRange(octets(prefix))), { key: octets(keys.paused) }];
+  const reader = new QueueReader(store, keys, shareDeadline(store.clock, call));
+  const counts = (await reader.read(ranges.map((range) => ({ ...range, countOnly: true })))).map(({ count }) => count);
 
-  const counts = results
-    .flatMap((half) => (half.kind === 'txn' ? half.results : []))
-    .map((result) => (result.kind === 'range' ? result.count : 0));
   const ofRepeats = counts.splice(0, repeats.length);
   const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = counts.map(
     (count, at) => count - (ofRepeats[at] ?? 0),
