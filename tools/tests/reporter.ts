@@ -49,6 +49,8 @@ export default async function* reporter(source: AsyncIterable<TestEvent>): Async
   const open: string[] = [];
   for await (const reported of source) {
     const event = translate(reported, open);
-    if (event !== undefined) yield `${PREFIX}${JSON.stringify(event)}\n`;
+    if (event === undefined) continue;
+    // The reader of these lines also splits at Unicode's line separators, which JSON leaves as they are.
+    yield `${PREFIX}${JSON.stringify(event).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029')}\n`;
   }
 }

@@ -59,7 +59,8 @@ test('input lines decode identically regardless of a byte order mark and chunk b
 testModes('import reads an export that was re-saved with Windows encodings and line endings', async (t, mode) => {
   const { load, run } = await importer(t, mode);
   const value = 'Zürich \u2028 \u2029 \u0085 \r \ufffd "}" \\';
-  await run('put', 'city', value);
+  // An argument may not contain U+FFFD.
+  await load(JSON.stringify({ key: 'city', value }));
   const { out } = await run('export');
   for (const encode of ENCODERS) {
     const loaded = await load(encode(out.replace('\n', '\r\n')));
