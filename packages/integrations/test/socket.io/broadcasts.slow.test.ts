@@ -185,13 +185,18 @@ test('the other server calls onGap if etcd has lost a broadcast', { skip: skipWi
   await hears(b, ['small']);
   assert.equal(onGap.mock.callCount(), 0);
 
-  // The frozen server never reads the write, and its end leaves the outcome unknown.
-  servers.signal(0, 'SIGSTOP');
-  a.io.emit('said', 'lost');
-  await waitUntil(() => a.heard.includes('lost'));
-  await servers.kill(0);
-  servers.run(0);
-  await waitUntil(() => onGap.mock.callCount() > 0, 'the gap is reported');
+  // The frozen server never reads the write, and its end leaves the outcome unknown. A broadcast that waits behind a
+  // heartbeat is not sent yet, and arrives after the restart. The next round then tries again.
+  for (let round = 0; onGap.mock.callCount() === 0; round++) {
+    assert.ok(round < 5, 'no broadcast was lost');
+    const text = `lost ${round}`;
+    servers.signal(0, 'SIGSTOP');
+    a.io.emit('said', text);
+    await waitUntil(() => a.heard.includes(text));
+    await servers.kill(0);
+    servers.run(0);
+    await waitUntil(() => onGap.mock.callCount() > 0 || b.heard.includes(text), 'it arrives, or the gap is reported');
+  }
   await Promise.all([a.io.close(), b.io.close()]);
 });
 
