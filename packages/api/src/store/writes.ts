@@ -14,6 +14,7 @@ import { ConflictRetrier } from '../common/contention.js';
 import { StoreError } from '../common/errors.js';
 import { keyIdOf } from '../common/octets.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
+import { withHooks } from './commit-hooks.js';
 import { ExtendedPuts } from './extended-puts.js';
 import type { Leases } from './leases.js';
 import { inputKeyOf, OnceMarkers } from './once-markers.js';
@@ -118,6 +119,10 @@ export class Writes implements TxnSender {
   }
 
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
+    return withHooks(transaction, this.#run(transaction, options));
+  }
+
+  #run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
     const { once } = options;
     const fence = options.fence && this.#unlessRevoked(options.fence);
     const { compare, success, failure } = transaction;

@@ -3,6 +3,7 @@ import { describeValue } from '../../arguments/values.js';
 import { invalid, StoreError } from '../../common/errors.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
+import { onSuccess } from '../../store/commit-hooks.js';
 import { op, when } from '../../store/operations.js';
 import { refusal } from '../../store/refused-keys.js';
 import { enqueueOperations, newToken, type PreparedJob, unusedIdConditions } from './adding.js';
@@ -64,6 +65,7 @@ export function operationOf(store: BasicStore, draft: JobDraft): Operation {
       return (built ??= build());
     },
   };
+  if (draft.size > 0) onSuccess(operation, () => markAdded(draft));
   return Object.defineProperty(operation, DRAFT, { value: draft });
 }
 

@@ -1,7 +1,7 @@
 /** Tests jobs that wait for their parts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { JobError, type Operation, op, type Queue, type Store } from '@quorate/api';
+import { JobError, type Operation, op, type Queue, type Store, when } from '@quorate/api';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { userWorld } from '@quorate/testkit';
 import { wait } from './fleet.js';
@@ -297,6 +297,26 @@ test('a result that cannot be kept does not fail its part, but throws when the p
   await store.clock.advance(100);
   assert.match(errors.join(), /is done, but has no result: .*Map.*is done, but has no result: .*too large/);
   assert.deepEqual(await keysLeft(store, 'books', 'pages'), []);
+});
+
+test('a part that a transaction has added cannot be used again, but a failed transaction leaves it unused', async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  let runs = 0;
+  void queue.work(() => void runs++);
+  const parts = [await queue.prepare(0)];
+  const add = (): Promise<unknown> => store.transact(async (tx) => tx.do(await queue.prepare(0, { parts })));
+  const skipped = store
+    .txn()
+    .when(when.exists('missing'))
+    .do(await queue.prepare(0, { parts }));
+  assert.equal((await skipped.commit()).succeeded, false);
+
+  await add();
+  await store.clock.advance(100);
+  await assert.rejects(add(), /used as a part twice/);
+  await assert.rejects(queue.add(0, { parts }), /used as a part twice/);
+  assert.equal(runs, 2);
 });
 
 test('wrong parts are refused, and nothing is written', async () => {
