@@ -1,4 +1,4 @@
-/** What Quorate's own server and command line need beyond the public API. Users cannot import this module. */
+/** The exports that only Quorate's own server and command line need. Users cannot import this module. */
 
 export { COSTLY_BYTES, Turns, turns } from './common/event-loop-budget.js';
 export type { Accountant, ClaimedHead } from './common/reservations.js';

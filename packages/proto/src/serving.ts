@@ -1,4 +1,4 @@
-/** What Quorate's own server and command line need beyond the public API. Users cannot import this module. */
+/** The exports that only Quorate's own server and command line need. Users cannot import this module. */
 
 export { TooManyPartsError } from './common/limits.js';
 export { endOfString, excessOf } from './json/depth.js';

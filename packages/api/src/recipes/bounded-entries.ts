@@ -39,7 +39,7 @@ const USAGE_WRITTEN_SHARE_MAX = 1 / 64;
 
 export const checkBytesMax: Check<number> = checks.integer(MEMO_BYTES_MIN);
 
-/** What a read has seen of a key's deletions. */
+/** The deletions of a key, as one read has seen them. */
 export interface Deletions {
   readonly turn: number;
   /** Revision of the key's newest tombstone, or 0. */

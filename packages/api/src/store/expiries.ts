@@ -99,6 +99,7 @@ export class Expiries {
   }
 }
 
-function attach(key: Uint8Array, lease: bigint): Operation {
+/** Returns the put that moves an existing key to a lease, or to none, and keeps its value. */
+export function attach(key: Uint8Array, lease: bigint): Operation {
   return { requestPut: { key, lease, ignoreValue: true } };
 }

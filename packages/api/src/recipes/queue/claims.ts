@@ -242,18 +242,11 @@ export class Claims {
         const own = [...finishing, op.delete(this.#postponedKey(claim)), ...endPartOperations(done.partEnd)];
         const all = [...operations, ...own, ...claimOperations];
         const success = [op.txn(conditions, all)];
-        return this.#write(compare, success, mayNeedSpace || takesSpace({ ...done, resultRecord })).catch(
-          async (error: unknown) => {
-            if (!isStoreFull(error) || mayNeedSpace || resultRecord) throw error;
-            // One write at a time, because concurrent ones would all find the same free space.
-            const written = this.#reserveWrite.then(async () => {
-              if (!(await this.#fitsReserve(done))) throw error;
-              return await commit(this.#store, compare, success);
-            });
-            this.#reserveWrite = written.catch(() => {});
-            return await written;
-          },
-        );
+        const isGrowing = mayNeedSpace || takesSpace({ ...done, resultRecord });
+        return this.#write(compare, success, isGrowing).catch((error: unknown) => {
+          if (!isStoreFull(error) || mayNeedSpace || resultRecord) throw error;
+          return this.#writeIfReserveFits(done, error, () => commit(this.#store, compare, success));
+        });
       });
     };
 
@@ -423,6 +416,16 @@ export class Claims {
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
     return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, withIdleTimeout({}));
+  }
+
+  /** Writes one result at a time, because concurrent ones would all find the same free space. */
+  #writeIfReserveFits(done: DoneJob, refusal: StoreError, write: () => Promise<TxnResult>): Promise<TxnResult> {
+    const written = this.#reserveWrite.then(async () => {
+      if (!(await this.#fitsReserve(done))) throw refusal;
+      return await write();
+    });
+    this.#reserveWrite = written.catch(() => {});
+    return written;
   }
 
   /**

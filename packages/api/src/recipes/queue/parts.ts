@@ -18,6 +18,7 @@ import { octets } from '../../common/octets.js';
 import { parseRecord } from '../../common/records.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
+import { attach } from '../../store/expiries.js';
 import { op, when } from '../../store/operations.js';
 import { type PartLink, QueueKeys, RESULT_BYTES_MAX, type StoredJob } from './keys.js';
 
@@ -193,9 +194,7 @@ export function retryOperations(keys: QueueKeys, id: string, job: Omit<StoredJob
 /** Returns the operations that attach the keys of a parent's parts to a lease, or to none. */
 export function leaseOperations(keys: QueueKeys, id: string, count: number, lease: bigint): readonly Operation[] {
   const names = Array.from({ length: count }, (_, index) => keys.part(id, index));
-  return nested(
-    names.map((key) => op.txn([when.exists(key)], [{ requestPut: { key: octets(key), lease, ignoreValue: true } }])),
-  );
+  return nested(names.map((key) => op.txn([when.exists(key)], [attach(octets(key), lease)])));
 }
 
 /** Reads the parts of a parent, in the order in which they were given. */

@@ -28,6 +28,7 @@ import {
   jobIn,
   type QueueKeys,
   REPEAT_IDS,
+  rangeAfter,
   type StoredJob,
   type StoredPlan,
   textOfJob,
@@ -93,6 +94,7 @@ function writeOperations(store: BasicStore, keys: QueueKeys, id: string, json: s
   ];
 }
 
+/** Returns the time of the last run, or 0 if there is none or a wrong clock has stored it. */
 function trusted(lastAt: number | undefined, nowMs: number): number {
   return lastAt !== undefined && lastAt <= nowMs + WRONG_CLOCK_MS ? lastAt : 0;
 }
@@ -190,9 +192,7 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
 
 /** Returns the range of a queue's repeats, from the first one after the id `after`. */
 export function repeatRangeOf(keys: QueueKeys, after = ''): { readonly from: string; readonly to: string } {
-  const prefix = keys.of('jobs', REPEAT_IDS);
-  // The digit 0 follows the slash that ends the prefix.
-  return { from: `${prefix}${after}\0`, to: `${prefix.slice(0, -1)}0` };
+  return rangeAfter(keys.of('jobs', REPEAT_IDS), after);
 }
 
 /** Returns the repeat in a key of that range, or undefined if the key holds none. */

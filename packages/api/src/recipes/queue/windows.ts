@@ -6,7 +6,7 @@ import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type JobState, KEY_KIND_BY_STATE } from './inspection.js';
-import { type QueueKeys, REPEAT_IDS } from './keys.js';
+import { type QueueKeys, REPEAT_IDS, rangeAfter } from './keys.js';
 
 export interface WindowOptions extends CallOptions {
   readonly state: JobState;
@@ -26,9 +26,8 @@ export async function windowOf(store: BasicStore, keys: QueueKeys, options: Wind
   const { state, after, keysMax, ...call } = options;
   const read = async (jobState: JobState, last?: string): Promise<JobWindow> => {
     const prefix = keys.of(KEY_KIND_BY_STATE[jobState], '');
-    const from = `${prefix}${after ?? ''}\0`;
-    // The digit 0 follows the slash that ends the prefix.
-    const to = last === undefined ? `${prefix.slice(0, -1)}0` : `${prefix}${last}\0`;
+    const { from, to: prefixEnd } = rangeAfter(prefix, after);
+    const to = last === undefined ? prefixEnd : `${prefix}${last}\0`;
     const { keyValues, more } = await store.kv.range({ from, to, keysOnly: true, limit: keysMax, ...call });
     const jobs = keyValues.map((found) => ({
       id: textOf(found.key).slice(prefix.length),
