@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AppendMessage, Message } from '@quorate/raft';
+import { putOf } from '@quorate/store';
 import { CommitNotices } from '../../src/timing/commit-notices.js';
 import { HEARTBEAT_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
@@ -81,4 +82,20 @@ test('a read on a follower sees a write that the leader has just committed', () 
     assert.ok((follower.replica?.state.appliedIndex ?? 0) >= index);
   });
   cluster.until(() => isServed);
+});
+
+test('the leader holds back a commit notice under load, but not after a lone write', (t) => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  for (let count = 0; count < 20; count++) leader.put('warm-up', '');
+  const { mock } = t.mock.method(CommitNotices.prototype, 'postpone');
+  for (const key of 'abc') leader.put(key, '1');
+  assert.equal(mock.callCount(), 0);
+
+  const answers: ReturnType<typeof leader.execute>[] = [];
+  leader.enter(() => {
+    for (const key of 'abcdefgh') answers.push(leader.execute(putOf(key, Buffer.from('2'))));
+  });
+  cluster.until(() => answers.every(({ result }) => result !== undefined));
+  assert.ok(mock.callCount() > 0);
 });
