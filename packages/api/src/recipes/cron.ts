@@ -12,12 +12,16 @@ const YEAR_CHARS_MAX = 40;
 const KNOWN_TIMES_MAX = 10_000;
 const INVALID = 'the pattern is invalid, or this runtime does not support its time zone';
 
-/** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
-export function parseCron(pattern: string, timeZone: string): Cron {
+/** Returns a pattern's first time after a date, or Infinity if it has none. Both are milliseconds since 1970. */
+export type NextTime = (dateMs: number) => number;
+
+/** Checks a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
+export function parseCron(pattern: string, timeZone: string): NextTime {
+  // Each call parses the pattern again, because a parsed pattern takes 80 kB.
+  const nextTime: NextTime = (dateMs) =>
+    new Cron(pattern, { timezone: timeZone }).nextRun(new Date(dateMs))?.getTime() ?? Infinity;
   try {
-    const times = new Cron(pattern, { timezone: timeZone });
-    // Call nextRun() inside the try block: for an unknown time zone, nextRun() throws but the constructor does not.
-    if (times.nextRun() !== null) return times;
+    if (new Cron(pattern, { timezone: timeZone }).nextRun() !== null) return nextTime;
   } catch (error) {
     throw invalid(`invalid schedule "${pattern}": ${messageOf(error)}`, error);
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cron } from 'croner';
-import { storedTimesAfter } from '../../src/recipes/cron.js';
+import { parseCron, storedTimesAfter } from '../../src/recipes/cron.js';
 
 const NOW_MS = Date.parse('2030-01-01T02:00:00Z');
 
@@ -37,4 +37,12 @@ test('a failure of the cron library is not blamed on the pattern', (t) => {
     storedTimesAfter('0 3 * * *', 'UTC', [NOW_MS]),
     'the library croner failed to compute the next run: out of order',
   );
+});
+
+test('a schedule keeps no parsed pattern between its runs', (t) => {
+  const { mock } = t.mock.method(Cron.prototype, 'nextRun');
+  const nextTime = parseCron('0 3 * * *', 'UTC');
+  assert.equal(nextTime(NOW_MS), NOW_MS + 3_600_000);
+  assert.equal(nextTime(NOW_MS + 3_600_000), NOW_MS + 25 * 3_600_000);
+  assert.equal(new Set(mock.calls.map((call) => call.this)).size, mock.callCount());
 });

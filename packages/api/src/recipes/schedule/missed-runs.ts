@@ -1,5 +1,5 @@
 /** Finds a run that fell due before this process started, and that no other process has done or skipped. */
-import type { Cron } from 'croner';
+import type { NextTime } from '../cron.js';
 import { CLOCK_SKEW_MS_MAX } from './plan.js';
 import { handledUntilMs, type ScheduleProcess, type ScheduleState } from './state.js';
 
@@ -14,15 +14,15 @@ export interface MissedRun {
 export class MissedRunDetector {
   /** Time since which the schedule has had this process's cron pattern. Earlier cron times do not count as missed. */
   readonly sinceMs: number;
-  readonly #cron: Cron;
+  readonly #nextTimeAfter: NextTime;
   readonly #startedAt: number;
   readonly #otherProcesses: readonly ScheduleProcess[];
 
   /** `found` is the schedule with its processes, before this process has written its own settings. */
-  constructor(times: Cron, { pattern, timeZone, startedAt }: ScheduleProcess, found: ScheduleState) {
+  constructor(nextTime: NextTime, { pattern, timeZone, startedAt }: ScheduleProcess, found: ScheduleState) {
     const isSame = found.settings?.pattern === pattern && found.settings.timeZone === timeZone;
     this.sinceMs = isSame ? Math.min(found.sinceMs ?? startedAt, startedAt) : startedAt;
-    this.#cron = times;
+    this.#nextTimeAfter = nextTime;
     this.#startedAt = startedAt;
     this.#otherProcesses = found.processes;
   }
@@ -31,7 +31,7 @@ export class MissedRunDetector {
     const fromMs = Math.max(this.sinceMs, handledUntilMs(state));
     const untilMs = Math.min(this.#startedAt, nowMs);
     if (fromMs >= untilMs || state.paused || (state.holder ?? state.begun) !== undefined) return undefined;
-    const plannedAt = this.#cron.nextRun(new Date(fromMs))?.getTime() ?? Infinity;
+    const plannedAt = this.#nextTimeAfter(fromMs);
     if (plannedAt > untilMs) return undefined;
     // An older process that is still listed may have died, or may be about to start the run by its slower clock.
     const mayStart = this.#otherProcesses.some(({ startedAt }) => startedAt < plannedAt);
