@@ -40,7 +40,6 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/reads slips\/a outside the transaction/, (_, store) => store.kv.getMany(['slips/a'])],
   [/writes slips\/sum outside the transaction/, (_, __, sum) => sum.put(1, { once: 'id' })],
   [/writes slips\/mails.* outside the transaction/, (_, store) => store.queue('slips/mails').add(1)],
-  [/may be lost/, async (tx, _, sum) => [await tx.get(sum), await tx.get(sum)].map((old) => tx.put(sum, old))],
   [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
 ];
 
@@ -54,6 +53,7 @@ test('each kind of transact() misuse causes one warning', async () => {
 const REFUSED: readonly (readonly [RegExp, Work])[] = [
   [/put would be lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
   [/put would be lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
+  [/put would be lost/, async (tx, _, sum) => [await tx.get(sum), await tx.get(sum)].map((old) => tx.put(sum, old))],
   [/make it permanent/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
   [/make it permanent/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
   [
@@ -72,9 +72,17 @@ test("a put that would lose another put or a key's expiry is refused", async () 
 test('one step may read a key twice, and then put it twice', async () => {
   for (const work of [
     async (tx, _, sum) => (await tx.get(sum)) + Number(tx.put(sum, 1 + (await tx.update(sum, added)))),
-    async (tx, _, sum) => [await tx.range(), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2), tx.put(sum, 3)],
+    async (tx, _, sum) => [await Promise.all([tx.range(), tx.get(sum)]), tx.put(sum, 1), tx.put(sum, 2)],
+    async (tx, store) => {
+      const cart = store.value('slips/cart').json<number[]>({ initial: [] });
+      const [lines] = await Promise.all([tx.get(cart), tx.get(cart)]);
+      for (const line of [1, 2]) {
+        lines.push(line);
+        tx.put(cart, lines);
+      }
+    },
   ] satisfies Work[]) {
-    assert.equal((await warningsOf(work)).length, 1);
+    assert.deepEqual(await warningsOf(work), []);
   }
 });
 

@@ -16,8 +16,6 @@ const MISTAKES = {
     `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
   write: (key: string) =>
     `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job or a message, with prepare()), and pass tx to helpers`,
-  overwritten: (key: string) =>
-    `reads ${key} twice and then puts it twice, so the first put may be lost: use tx.update(), or read it once`,
   unguarded: (key: string) =>
     `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
 } as const;
@@ -40,18 +38,19 @@ export function allowAnyPut(store: BasicStore): void {
   unchecked.add(BasicStore.backendOf(store));
 }
 
-/** A read of one key or a range. Its start and end are counts of the attempt's earlier starts and puts. */
-export interface NotedRead {
-  readonly start: number;
-  end: number;
-  span?: KeySpan;
+/** A read of a range. `time` counts the attempt's earlier reads and puts. */
+export interface RangeRead {
+  readonly time: number;
+  span: KeySpan;
 }
 
 interface KeyUsage {
-  /** The reads of the key alone, since the put before the last one. */
-  reads: NotedRead[];
+  /** The times of the reads of the key alone, since the put before the last one. */
+  reads: number[];
   /** The times of the last two puts. */
   puts: readonly [earlier: number, last: number];
+  /** The value that the last put was given. */
+  given?: unknown;
   /** Whether the key has an expiry, after the function's own puts. */
   expires?: boolean;
   /** Whether any read of the key is guarded. Undefined if no read has returned the key. */
@@ -63,23 +62,22 @@ export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();
   /** The ranges that were read. A range also reads its missing keys: two steps may count the keys, and add the next. */
-  readonly #ranges: NotedRead[] = [];
+  readonly #ranges: RangeRead[] = [];
   #time = 0;
 
   constructor(backend: Backend) {
     this.#backend = backend;
   }
 
-  /** Notes the start of a read. The caller narrows a range's span if a limit has ended the read early. */
-  noteRead(target: string | KeySpan): NotedRead {
-    const read: NotedRead = { start: ++this.#time, end: Infinity };
-    if (typeof target === 'string') this.#useOf(target).reads.push(read);
-    else this.#ranges.push(Object.assign(read, { span: target }));
-    return read;
+  noteRead(id: string): void {
+    this.#useOf(id).reads.push(++this.#time);
   }
 
-  noteEnd(read: NotedRead): void {
-    read.end = this.#time;
+  /** The caller narrows the span if a limit has ended the read early. */
+  noteRange(span: KeySpan): RangeRead {
+    const read = { time: ++this.#time, span };
+    this.#ranges.push(read);
+    return read;
   }
 
   noteFound(id: string, found: KeyValue | undefined, isGuarded: boolean): void {
@@ -88,12 +86,13 @@ export class KeyUses {
     use.isGuarded ||= isGuarded;
   }
 
-  checkPut(id: string, settings: PutSettings): void {
+  checkPut(id: string, settings: PutSettings, given?: unknown): void {
     if (unchecked.has(this.#backend)) return;
     const use = this.#useOf(id);
 
     // Only a second put looks at the reads, so that many ranges and many puts do not take quadratic time.
-    if (use.puts[1] > 0) this.#checkSecondPut(id, use);
+    // An object that is put again has the changes of its first put.
+    if (use.puts[1] > 0 && (typeof given !== 'object' || given !== use.given)) this.#checkSecondPut(id, use);
     if (use.expires === true && use.isGuarded !== undefined && !hasLifetime(settings)) {
       throw invalid(
         `${textOfId(id)} expires, and this put would make it permanent: ` +
@@ -103,23 +102,22 @@ export class KeyUses {
     if (use.isGuarded === false) warnOnce(this.#backend, 'unguarded', id);
 
     if (settings.keepLease !== true) use.expires = settings.ttlMs !== undefined || (settings.lease ?? 0n) !== 0n;
-    use.reads = use.reads.filter(({ start }) => start > use.puts[1]);
+    use.reads = use.reads.filter((time) => time > use.puts[1]);
+    use.given = given;
     use.puts = [use.puts[1], ++this.#time];
   }
 
-  /** Steps that have read a key side by side overwrite each other. One step may also read it twice, and be right. */
+  /**
+   * Two steps that have both read a key before the first put overwrite each other. Only the order of the calls counts,
+   * and not when a read returns. A read of a range and then of one of its keys is one step.
+   */
   #checkSecondPut(id: string, { reads, puts: [earlier, last] }: KeyUsage): void {
-    const recent = this.#ranges.slice(this.#ranges.findLastIndex(({ start }) => start < earlier) + 1);
-    const all = [...reads, ...recent.filter(({ span }) => span !== undefined && contains(span, id))];
-    if (all.length < 2 || all.some(({ start }) => start > last)) return;
-
-    all.sort((one, other) => one.start - other.start);
-    if (all.every(({ start }, at) => start > (all[at - 1]?.end ?? 0))) {
-      return warnOnce(this.#backend, 'overwritten', id);
-    }
+    const recent = this.#ranges.slice(this.#ranges.findLastIndex(({ time }) => time < earlier) + 1);
+    const ranges = recent.filter(({ span }) => contains(span, id)).map(({ time }) => time);
+    if (Math.max(reads.length, ranges.length) < 2 || [...reads, ...ranges].some((time) => time > last)) return;
     throw invalid(
-      `${textOfId(id)} is read twice at once and then put twice, so the first put would be lost: ` +
-        'use tx.update(), which is safe in Promise.all(), or read the key again after each put',
+      `${textOfId(id)} is read twice and then put twice, so the first put would be lost: ` +
+        'use tx.update(), which is safe in Promise.all(), or read the key once before each put',
     );
   }
 

@@ -181,7 +181,7 @@ export class Tx {
 
   /**
    * Writes a value at the commit. Without options, a key that had an expiry loses it, so the call throws if the
-   * function has read such a key. It also throws at the second put of a key that two steps have read side by side,
+   * function has read such a key. It also throws at the second put of a key that two steps have read before either put it,
    * which would lose the first put.
    */
   put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
@@ -195,7 +195,7 @@ export class Tx {
     // Avoid an unhandled rejection: a validation error fails the commit, which awaits the value only later.
     value.catch(() => {});
     const key = typed?.key ?? checks.key('key', target);
-    this.#uses.checkPut(keyIdOf(key), settings);
+    this.#uses.checkPut(keyIdOf(key), settings, given);
     this.#writes.write({ key, value, settings });
   }
 
@@ -239,6 +239,8 @@ export class Tx {
     const settings = mayExpire && !hasLifetime(given) ? { keepLease: true } : given;
     this.#uses.checkPut(keyIdOf(key), settings);
     this.#writes.write({ key, value: Promise.resolve(toOwnedBytes(next)), settings });
+    // The caller gets the new value, as if it had read the key again.
+    this.#uses.noteRead(keyIdOf(key));
     return written;
   }
 
@@ -265,9 +267,9 @@ export class Tx {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
       const id = keyIdOf(key);
-      const read = this.#uses.noteRead(id);
+      this.#uses.noteRead(id);
       // The empty key never exists, like a deleted one.
-      return { typed, key, id, read, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
+      return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
 
     const stored = await this.#reads.keys(
@@ -277,8 +279,7 @@ export class Tx {
 
     const results: unknown[] = [];
     let next = 0;
-    for (const { typed, id, read, write } of wanted) {
-      this.#uses.noteEnd(read);
+    for (const { typed, id, write } of wanted) {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
       this.#uses.noteFound(id, found, guard);
       if (typed?.checkRewrite !== undefined) this.#typedReads.set(id, found);
@@ -290,11 +291,10 @@ export class Tx {
   async #readPage(range: KeyRange, page: RangePageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
-    const noted = this.#uses.noteRead(spanOf(range));
+    const noted = this.#uses.noteRange(spanOf(range));
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
 
-    this.#uses.noteEnd(noted);
     const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [keyIdOf(found.key), found]));
     for (const write of writes) merged.set(keyIdOf(write.key), await keyValueOf(write, keysOnly));
     const ids = [...merged.keys()].toSorted();
