@@ -16,10 +16,10 @@ export interface Checked<Output = unknown> {
   readonly output: Output;
 }
 
-/** Returns the schema's output, or rejects. */
-export type RunSchema = (input: unknown) => Promise<unknown>;
+/** Returns the schema's output or REFUSED, in a promise only if it must: a promise costs as much as most schemas. */
+export type RunSchema = (input: unknown) => unknown;
 
-const REFUSED = Symbol('refused');
+export const REFUSED: symbol = Symbol('refused');
 
 /** Returns the JSON with the schema's defaults, because a default such as a random id would differ at each read. */
 export async function withDefaults(run: RunSchema, value: unknown, checked: Checked): Promise<string> {
@@ -29,24 +29,46 @@ export async function withDefaults(run: RunSchema, value: unknown, checked: Chec
   const missing = missingFields(input, output, [], []);
   if (missing.length === 0) return json;
 
-  // Each write needs its own probe, because the branches of a union treat one name differently.
   // The schema asks its input for a field with a default, but not for one that a transform computes, which may be a
-  // decrypted secret. The getters are not enumerable, so that a loose schema does not pass them through.
+  // decrypted secret. Each write needs its own probe, because the branches of a union treat one name differently.
   const asked = new Set<AddedField>();
-  for (const field of missing) {
-    const get = (): unknown => {
-      asked.add(field);
-      return field.value;
-    };
-    Object.defineProperty(holderOf(input, field), nameOf(field), { get, configurable: true });
-  }
-  const probed = await run(input).catch(() => REFUSED);
+  let probed = run(probeOf(input, missing, asked));
+  if (probed instanceof Promise) probed = await probed;
+  if (asked.size === missing.length) return await withFields(run, checked, missing);
 
-  // A schema that copies its input first never calls the getters, so a field that varies counts too.
+  // A schema that copies its input first asks for nothing, so a field that varies counts too.
+  const again = probed === REFUSED ? await run(JSON.parse(json)) : probed;
   const varies = ({ path }: AddedField): boolean =>
-    probed !== REFUSED && !isSame(valueAt(output, path), valueAt(probed, path));
+    again !== REFUSED && !isSame(valueAt(output, path), valueAt(again, path));
   const defaults = missing.filter((field) => asked.has(field) || varies(field));
   return await withFields(run, checked, defaults);
+}
+
+/** Returns `input` with a proxy for each object that lacks fields. The proxy supplies and notes those asked for. */
+function probeOf(input: unknown, fields: readonly AddedField[], asked: Set<AddedField>, depth: number = 0): object {
+  const holder = input as Record<string, unknown>;
+  const own: AddedField[] = [];
+  let inner: Map<string, AddedField[]> | undefined;
+  for (const field of fields) {
+    const name = field.path[depth] as string;
+    if (field.path.length === depth + 1) own.push(field);
+    else if (inner?.has(name) === true) inner.get(name)?.push(field);
+    else (inner ??= new Map()).set(name, [field]);
+  }
+  for (const [name, below] of inner ?? []) holder[name] = probeOf(holder[name], below, asked, depth + 1);
+  if (own.length === 0) return holder;
+
+  // The proxy lists none of the fields, so that a loose schema does not pass them through.
+  const ask = (name: string | symbol): PropertyDescriptor | undefined => {
+    const field = own.find(({ path }) => path[depth] === name);
+    if (field !== undefined) asked.add(field);
+    return field && { value: field.value, configurable: true };
+  };
+  return new Proxy(holder, {
+    get: (_, name) => (name in holder ? holder[name as string] : ask(name)?.value),
+    has: (_, name) => name in holder || ask(name) !== undefined,
+    getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(holder, name) ?? ask(name),
+  });
 }
 
 /** Returns the JSON with those of the fields that leave the schema's output as it is. */
@@ -74,13 +96,15 @@ async function tryFields(
   const input: unknown = JSON.parse(json);
   addFields(input, fields);
   const extended = JSON.stringify(input);
-  const changed = await run(input).catch(() => REFUSED);
+  let changed = run(input);
+  if (changed instanceof Promise) changed = await changed;
   if (isSame(output, changed)) return extended;
 
   const isChanged = ({ path }: AddedField): boolean => !isSame(valueAt(output, path), valueAt(changed, path));
   if (changed === REFUSED || fields.some(isChanged)) return undefined;
   // A transform may use the time or a random number, so ignore what also differs without the fields.
-  return isSame(output, changed, await run(JSON.parse(json)).catch(() => output)) ? extended : undefined;
+  const again = await run(JSON.parse(json));
+  return isSame(output, changed, again === REFUSED ? output : again) ? extended : undefined;
 }
 
 /** A quick test on the caller's own value, which spares most writes a second parse of their JSON. */
@@ -117,6 +141,7 @@ function missingFields(input: unknown, output: unknown, path: Path, found: Added
 /** Returns undefined for a field that JSON cannot store, such as a bigint. Each read then computes that field. */
 function jsonFormOf(field: unknown): unknown {
   if (typeof field === 'string' || typeof field === 'boolean' || Number.isFinite(field)) return field;
+  if (Array.isArray(field) && field.length === 0) return [];
   try {
     return field === undefined ? undefined : JSON.parse(JSON.stringify(field));
   } catch {

@@ -3,7 +3,7 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { checkNotRounded, type JsonInput, type JsonOutput, jsonOf } from '../common/json.js';
-import { type Checked, withDefaults, withFields } from './added-fields.js';
+import { type Checked, REFUSED, type RunSchema, withDefaults, withFields } from './added-fields.js';
 import { findDoubleTransform } from './double-transform.js';
 import { trackUnknownFields } from './unknown-fields.js';
 
@@ -93,6 +93,16 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
     return result.value;
   };
 
+  const outputOf = (result: SchemaResult<Output>): unknown => (result.issues === undefined ? result.value : REFUSED);
+  const run: RunSchema = (value) => {
+    try {
+      const result = schema['~standard'].validate(value);
+      return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);
+    } catch {
+      return REFUSED;
+    }
+  };
+
   const checked = async (value: Input): Promise<Checked<Output> & { readonly input: unknown }> => {
     const json = jsonOf('the value', value);
     const input: unknown = JSON.parse(json);
@@ -109,7 +119,7 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   };
 
   return {
-    encode: async (value) => await withDefaults(check, value, await checked(value)),
+    encode: async (value) => await withDefaults(run, value, await checked(value)),
     // A schema puts the same default object into every value. A reader who changed that object would change all other
     // records.
     decode: async (bytes) => {
@@ -137,8 +147,8 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
 
       const { json, input, output } = await checked(result);
       await checkTransforms(old, { json, output });
-      let next = await withDefaults(check, result, { json, output });
-      if (unknownFieldsOf) next = await withFields(check, { json: next, output }, unknownFieldsOf(result));
+      let next = await withDefaults(run, result, { json, output });
+      if (unknownFieldsOf) next = await withFields(run, { json: next, output }, unknownFieldsOf(result));
       if (text !== undefined) checkNotRounded(text, next);
       return { next, written: copyOf(output, { stored: input }) };
     },

@@ -72,8 +72,12 @@ test('an old field that a schema migrates does not undo an update', async () => 
 
 test('a write stores nested defaults, and those of a schema that copies its input', async () => {
   const payment = z.object({ key: random, at: z.coerce.date().default(() => new Date()) });
-  const schemas = [payment, z.preprocess((given) => ({ ...(given as object) }), payment), payment.strict()];
-  for (const schema of schemas) {
+  const copies = [(given: unknown) => ({ ...(given as object) }), structuredClone<unknown>];
+  for (const schema of [
+    payment,
+    payment.strict(),
+    ...copies.map((copy) => z.preprocess((given) => copy(given), payment)),
+  ]) {
     await using store = testStore();
     const value = store.value('v', z.object({ list: z.array(schema) }));
     await value.put({ list: [{}, {}] });
@@ -85,9 +89,10 @@ test('a write stores nested defaults, and those of a schema that copies its inpu
 test('a write stores no field that a transform has computed or changed', async () => {
   for (const object of [z.object, z.looseObject, z.strictObject]) {
     const schema = object({ d: n.default(1) }).transform((old) => ({ ...old, secret: 'plain', nonce: randomUUID() }));
-    // The second write uses what the first has learned about the schema.
-    for (const _ of [1, 2]) assert.deepEqual(await stored(schema, {}), { d: 1 });
+    assert.deepEqual(await stored(schema, {}), { d: 1 });
   }
+  const signed = z.object({ id: random }).transform((old) => ({ ...old, secret: `key of ${old.id}` }));
+  assert.deepEqual(Object.keys((await stored(signed, {})) as object), ['id']);
   const seconds = n.default(5).transform((count) => count * 1000);
   assert.deepEqual(await stored(z.object({ seconds, d: n.default(1), big: z.bigint().default(1n) }), {}), { d: 1 });
 });
