@@ -32,7 +32,7 @@ export class Namespace {
 
   get(key: string): Promise<string | undefined> {
     const read = async (): Promise<string | undefined> => {
-      const [current, legacy] = await (await this.#keys.store).kv.getMany(this.#storeKeysOf(key));
+      const [current, legacy] = await this.#keys.reads.getMany(this.#storeKeysOf(key));
       return (legacy ?? current)?.value.toString();
     };
     return (

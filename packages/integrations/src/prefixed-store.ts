@@ -5,6 +5,7 @@ import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
 import { checkStore, hasStoppedByItself, isReopened, KEPT_STORE, untilAborted } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
+import { ReadBatcher } from './read-batcher.js';
 import { EXTENT } from './waiting-calls.js';
 
 export interface AdapterOptions {
@@ -24,6 +25,7 @@ type WriteAttempt<Result> = (store: Store) => Promise<Result>;
 export class PrefixedStore {
   readonly prefix: string;
   readonly order: KeyOrder = new KeyOrder(() => this.store);
+  readonly reads: ReadBatcher = new ReadBatcher(() => this.store);
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
   readonly #mayAskAgain: boolean;
@@ -100,7 +102,7 @@ export class PrefixedStore {
   }
 
   protected async read(key: string): Promise<Buffer | undefined> {
-    return (await (await this.store).kv.get(this.prefix + key))?.value;
+    return (await this.reads.getMany([this.prefix + key]))[0]?.value;
   }
 
   /**

@@ -20,6 +20,7 @@ import { warnOfMistake } from '../common/warnings.js';
 import type { Condition, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { isOutOfBounds } from '../store/bounded-increments.js';
+import type { Kv } from '../store/kv.js';
 import { op, when } from '../store/operations.js';
 import type { Transaction } from '../store/writes.js';
 import { commit } from './reserve.js';
@@ -88,8 +89,8 @@ export class BoundedEntries {
     this.#halfBytes = Math.floor(bytesMax / 2) - this.#sizeOf('', '');
   }
 
-  async get(key: string, call?: CallOptions): Promise<Buffer | undefined> {
-    const [one, other] = await this.#store.kv.getMany(this.#inBothHalves('value', key), call);
+  async get(key: string, call?: CallOptions, kv: Pick<Kv, 'getMany'> = this.#store.kv): Promise<Buffer | undefined> {
+    const [one, other] = await kv.getMany(this.#inBothHalves('value', key), call);
     const entry = one ?? other;
     // A cache that gets only hits must yield to other data too.
     if (entry !== undefined) void this.#roomFor(0);
