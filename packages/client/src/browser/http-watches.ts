@@ -5,8 +5,10 @@
  * fetch() cannot append to a request body, so adding a watch replaces the request with a new one. In the new request,
  * every watch resumes where it left off.
  *
- * There is one exception. A watch that has had no events for a while may be at a compacted revision, from which it
- * cannot resume. The old request then stays open for that watch, alongside the new request.
+ * There are two exceptions, in which an old request stays open alongside the new one:
+ * - A watch that has had no events for a while may be at a compacted revision, from which it cannot resume.
+ * - While a page adds one watch after another, a request with many watches stays, and the new ones gather in a second
+ *   request. Otherwise n watches would be created n * n / 2 times.
  */
 
 import { StoreError, systemClock } from '@quorate/api';
@@ -20,6 +22,10 @@ import type { HttpCalls } from './http-calls.js';
 /** Pause in milliseconds before reconnecting. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
+/** Number of watches up to which a request is always replaced, because that costs less than a second connection. */
+const FEW_WATCHES = 16;
+/** Milliseconds without a new watch after which two requests are merged. */
+const MERGE_DELAY_MS = 500;
 
 export interface Subscriber {
   /** Returns the watch's create request, which starts at the first revision not yet received. */
@@ -52,6 +58,8 @@ export class HttpWatches {
   #isUpdating = false;
   #retries = 0;
   #cancelRetry: (() => void) | undefined;
+  #cancelMerge: (() => void) | undefined;
+  #mustMergeAll = false;
 
   constructor(calls: HttpCalls) {
     this.calls = calls;
@@ -109,7 +117,7 @@ export class HttpWatches {
       // open its stream at once instead of waiting for the compaction check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
 
-      const streams = [...this.#streams];
+      const streams = this.#streamsToMerge();
       const compacted = await Promise.all(
         this.#needsMerge(streams) ? streams.map((one) => this.#mayBeCompacted(one)) : [],
       );
@@ -123,6 +131,25 @@ export class HttpWatches {
     }
 
     this.#isUpdating = false;
+  }
+
+  /** Leaves out the largest stream until moving the other watches again and again has cost as much as moving all. */
+  #streamsToMerge(): readonly Stream[] {
+    const streams = [...this.#streams].toSorted((one, other) => other.subscribers.size - one.subscribers.size);
+    const [largest, ...others] = streams;
+    const many = largest?.isStale === false ? largest.subscribers.size : 0;
+    const few = others.reduce((sum, { subscribers }) => sum + subscribers.size, this.#waiting.size);
+    const mergesAll = this.#mustMergeAll || many <= FEW_WATCHES || few * few >= 2 * many;
+    this.#mustMergeAll = false;
+    this.#cancelMerge?.();
+    if (mergesAll) return streams;
+
+    const merge = (): void => {
+      this.#mustMergeAll = true;
+      void this.#update();
+    };
+    this.#cancelMerge = systemClock.after(MERGE_DELAY_MS, merge, true);
+    return others;
   }
 
   #needsMerge(streams: readonly Stream[]): boolean {

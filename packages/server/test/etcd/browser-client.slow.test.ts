@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect } from '@quorate/client/browser';
+import { waitUntil } from '@quorate/testkit';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 async function setUp(t: TestContext, auth?: { user: string; password: string }) {
@@ -151,4 +152,18 @@ test('a new watch misses no writes while an earlier watch is still connecting', 
   const [read, [revision]] = await Promise.all([second, writes, first]);
   await put('b');
   assert.equal((await read())[0], revision);
+});
+
+test('a page that adds many watches creates each a few times, and ends with one request', async (t) => {
+  const { network, watch, put } = await setUp(t);
+  const { mock } = t.mock.method(globalThis, 'fetch');
+  const readers = [];
+  for (let count = 0; count < 200; count += 1) readers.push(await watch(`row/${count}`));
+  const bodies = mock.calls.map((call) => call.arguments[1]?.body as string);
+  const creations = bodies.join().match(/create_?request/gi)?.length ?? 0;
+  // One request for all would create 20,100.
+  assert.ok(creations >= 200 && creations < 5_000, `${creations} creations`);
+
+  await waitUntil(() => network.watches.size === 1, 'the requests are merged');
+  for (const at of [0, 100, 199]) assert.deepEqual([await put(`row/${at}`)], await readers[at]?.());
 });
