@@ -203,6 +203,10 @@ export class WatchStreams {
         this.#calls.hasReachedVoter = true;
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         this.#onBegun();
+        // Only Quorate names its data directories. Some releases of etcd report progress ahead of their events.
+        if (response.instances.length > 0) {
+          this.#settings.offerProgress?.(() => void stream.send({ progressRequest: {} }).catch(() => {}));
+        }
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
       }

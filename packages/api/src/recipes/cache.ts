@@ -4,6 +4,7 @@ import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.
 import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
+import { backoffMs } from '../common/backoff.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { type OnProgress, onlyNewProgress } from '../common/progress.js';
@@ -33,6 +34,9 @@ const CACHE_CHECKS: OptionChecks<CacheOptions> = { prefix: checks.bytes, ...CALL
 const DEADLINE_MS = 10_000;
 /** Pause between the reads of a cache whose user has lost the permission. */
 const DENIED_PAUSE_MS = 2_000;
+/** Milliseconds after which current() asks a lagging watch for its progress again. They double up to the maximum. */
+const PROGRESS_PAUSE_MS = 2;
+const PROGRESS_PAUSE_MS_MAX = 200;
 
 /**
  * A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the
@@ -46,7 +50,9 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #refused = new Map<string, StoreError>();
   readonly #closed = new AbortController();
   /** Callbacks that wake pending current() calls when the cache changes. */
-  #waiters: (() => void)[] = [];
+  readonly #waiters = new Set<() => void>();
+  /** Asks the watch for its progress. Undefined at etcd and in a browser. */
+  #requestProgress: (() => void) | undefined;
   /** Store revision that the cache reflects. */
   #revision = 0;
   #keyCount = 0;
@@ -143,14 +149,14 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
 
   async #catchUp(call: CallOptions): Promise<void> {
     const [knownRevision, reads] = [this.#revision, this.#fullReadCount];
+    // Without the watch's progress, the store must visit every cached key to find the latest put.
+    const latestPut = this.#requestProgress === undefined && { sort: { by: 'mod', descending: true } as const };
     const { keyValues, count, revision } = await this.#store.kv.range({
       prefix: this.#prefix,
-      sort: { by: 'mod', descending: true },
-      limit: 1,
-      keysOnly: true,
+      ...(latestPut ? { ...latestPut, limit: 1, keysOnly: true } : { countOnly: true }),
       ...call,
     });
-    const lastPut = keyValues[0]?.modRevision ?? 0;
+    const lastPut = latestPut ? (keyValues[0]?.modRevision ?? 0) : revision;
 
     // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest
     // put and has as many keys as the store. Any later change would be a deletion, and a cache that missed a deletion
@@ -160,17 +166,27 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     // Revisions go back only in a restore, after which the cache must read all keys again.
     const isFromFormerCluster = (): boolean => knownRevision > revision && this.#fullReadCount === reads;
 
-    while (this.#mayBeStale || isFromFormerCluster() || !isCurrent()) {
+    for (let waits = 0; this.#mayBeStale || isFromFormerCluster() || !isCurrent(); waits += 1) {
       if (this.#closed.signal.aborted) throw this.#closedError();
       if (call.signal?.aborted === true) throw cancelledError(call.signal);
-      await new Promise<void>((resolve) => {
-        const stop = onAbort(call.signal, resolve);
-        this.#waiters.push(() => {
-          stop();
-          resolve();
-        });
-      });
+      // The watch's member may lag behind the one that has served the read.
+      if (this.#revision < revision) this.#requestProgress?.();
+      await this.#waitForChange(backoffMs(waits, PROGRESS_PAUSE_MS, PROGRESS_PAUSE_MS_MAX), call.signal);
     }
+  }
+
+  #waitForChange(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel();
+        stopListening();
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const cancel = this.#store.clock.after(timeoutMs, wake);
+      const stopListening = onAbort(signal, wake);
+      this.#waiters.add(wake);
+    });
   }
 
   /** Stops updating the cache. Cached values remain readable. */
@@ -218,10 +234,11 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       this.#mayBeStale = mayBeStale;
       this.#wake();
     };
+    const offerProgress = (request: () => void): void => void (this.#requestProgress = request);
 
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
-        yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt, onProgress });
+        yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt, onProgress, offerProgress });
         return;
       } catch (error) {
         if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
@@ -241,6 +258,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       // Swap in the complete maps, so that readers never see a partial reload.
       [this.#values, this.#refused] = [values, refused];
       this.#fullReadCount += 1;
+      this.#requestProgress = undefined;
     } else {
       for (const { type, keyValue } of events) {
         if (type === 'put') await this.#decodeInto(keyValue.key, keyValue.value, this.#values, this.#refused);
@@ -274,9 +292,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   #wake(): void {
-    const waiting = this.#waiters;
-    this.#waiters = [];
-    for (const resolve of waiting) resolve();
+    for (const wake of this.#waiters) wake();
   }
 
   #closedError(): unknown {

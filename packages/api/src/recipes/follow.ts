@@ -13,11 +13,12 @@ import { mayNeedSmallerPages } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import { type OnProgress, withIdleTimeout } from '../common/progress.js';
 import { linkSignals } from '../common/signals.js';
-import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
+import type { KeyValue, RangeResult, WatchBatch, WatchEvent, WatchSettings } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { ScanOptions } from '../store/kv-options.js';
 import { StoreWatch } from '../store/watches.js';
 import { isHistoryGap, retryUntilAborted } from './retry.js';
+import { sharedBatches } from './shared-watch.js';
 
 /** Key-value pairs, indexed by keyIdOf(key). */
 export type FollowedKeys = ReadonlyMap<string, KeyValue>;
@@ -52,6 +53,8 @@ export interface FollowOptions {
   readonly onDoubt?: (mayBeStale: boolean) => void;
   /** Called when a part of a full read arrives. */
   readonly onProgress?: OnProgress | undefined;
+  /** See WatchSettings. With this listener, a result without events says that the state is still complete. */
+  readonly offerProgress?: WatchSettings['offerProgress'];
 }
 
 /**
@@ -65,16 +68,17 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     signal,
     deadlineMs = Infinity,
     consumerDone,
-    revision: startRevision = 0,
+    revision: firstRevision = 0,
     keysOnly = false,
     onDoubt,
     onProgress,
+    offerProgress,
   }: FollowOptions = {},
 ): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
   const controller = linkSignals(signal, consumerDone, store.closing);
 
-  let readAt = startRevision;
+  let readAt = firstRevision;
   let limit = { deadlineMs };
   let mayBeStale = false;
   const setMayBeStale = (value: boolean): void => {
@@ -86,6 +90,15 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     retryUntilAborted(store, controller.signal, () =>
       readKeys(store, { ...selection, revision, keysOnly, signal: controller.signal }, onProgress),
     );
+
+  const batchesFrom = (startRevision: number): AsyncIterable<WatchBatch> => {
+    if (selection.key !== undefined) {
+      return sharedBatches(store, octets(selection.key), startRevision, controller.signal, () => setMayBeStale(true));
+    }
+    const watch = store.watch({ ...selection, startRevision, signal: controller.signal });
+    StoreWatch.listen(watch, { onDoubt: setMayBeStale, offerProgress });
+    return watch.batches();
+  };
 
   try {
     while (!controller.signal.aborted) {
@@ -100,10 +113,9 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
         readAt = 0;
         setMayBeStale(false);
 
-        const watch = store.watch({ ...selection, startRevision: revision + 1, signal: controller.signal });
-        StoreWatch.onDoubt(watch, setMayBeStale);
-        for await (const batch of watch.batches()) {
+        for await (const batch of batchesFrom(revision + 1)) {
           yield* applyEvents(state, batch.events.map(withOwnBytes), keysOnly);
+          if (offerProgress !== undefined && batch.events.length === 0) yield { state, ...batch };
           if (!mayBeStale) continue;
           if (!matchesStore(state, await keysAt(batch.revision).catch(() => undefined))) break;
           setMayBeStale(false);

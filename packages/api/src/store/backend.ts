@@ -117,6 +117,11 @@ export interface WatchSettings {
    */
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /**
+   * Called once the watch has begun, if the backend can report its progress. `request` asks for an empty batch with the
+   * watch's present revision. That batch may not come, so repeat the request. @internal
+   */
+  readonly offerProgress?: ((request: () => void) => void) | undefined;
+  /**
    * Marks the watch of a subscription, which cannot read again what it has missed. The watch leaves a frozen member
    * quickly, and may repeat its latest revision. @internal
    */

@@ -48,6 +48,7 @@ export interface StoreWatchOptions extends WatchOptions {
 
 const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, ...CALL_OPTION_CHECKS };
 
+type WatchListeners = Pick<WatchSettings, 'onDoubt' | 'offerProgress'>;
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
 /** A watch of the backend. */
@@ -80,7 +81,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #nextRevision: number;
   #isIterated = false;
   #isClosed = false;
-  #onDoubt: WatchSettings['onDoubt'];
+  #listeners: WatchListeners = {};
 
   /** Created by Store.watch(). */
   constructor(
@@ -97,9 +98,9 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     if (this.#nextRevision === 0) this.#openSource()?.first.catch(() => {});
   }
 
-  /** Sets WatchSettings.onDoubt for a watch that has not begun. @internal */
-  static onDoubt(watch: StoreWatch, listener: WatchSettings['onDoubt']): void {
-    watch.#onDoubt = listener;
+  /** Sets the listeners of a watch that has not begun. @internal */
+  static listen(watch: StoreWatch, listeners: WatchListeners): void {
+    watch.#listeners = listeners;
   }
 
   /** The next revision that the watch will report. Without a `startRevision`, it is 0 until the first batch. */
@@ -142,8 +143,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
 
     const { previous = false, noPut = false, noDelete = false } = this.#options;
     const ended = new AbortController();
-    const [startRevision, onDoubt] = [this.#nextRevision, this.#onDoubt];
-    const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal: ended.signal, onDoubt };
+    const chosen = { startRevision: this.#nextRevision, previous, noPut, noDelete, signal: ended.signal };
+    const settings = { ...this.#options, ...chosen, ...this.#listeners };
     const batches = this.#backend.watch(this.#range, settings);
     this.#source = { batches, first: batches.next(), ended };
     return this.#source;

@@ -26,6 +26,7 @@ export async function* watchOf(
     mailbox.end();
     watcher.close();
   });
+  settings.offerProgress?.(() => mailbox.addProgress(watcher.revision));
 
   yield { revision: startRevision === 0 ? watcher.revision : startRevision - 1, events: [] };
   for (let batch = await mailbox.take(); batch !== undefined; batch = await mailbox.take()) {
@@ -64,6 +65,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
       // Pause only when the next batch arrives. By then a fast reader has taken even a large batch.
       isFull: () => mailbox.isFull,
       compacted,
+      ...(settings.offerProgress !== undefined && { caughtUp: (revision: number) => mailbox.addProgress(revision) }),
     },
   );
 }
@@ -73,6 +75,8 @@ class Mailbox {
   readonly #batches: WatchBatch[] = [];
   readonly #eventsMax: number;
   #events = 0;
+  /** Revision of the latest batch. */
+  #revision = 0;
   #end: { readonly error: QuorateError | undefined } | undefined;
   #wake: () => void = () => {};
 
@@ -92,7 +96,12 @@ class Mailbox {
     if (this.#end !== undefined) return;
     this.#batches.push(batch);
     this.#events += batch.events.length;
+    this.#revision = batch.revision;
     this.#wake();
+  }
+
+  addProgress(revision: number): void {
+    if (revision > this.#revision) this.add({ revision, events: [] });
   }
 
   /**

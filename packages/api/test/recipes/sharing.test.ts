@@ -1,0 +1,114 @@
+/** Tests that many callers at one store share their requests, and that a cache's current() reads no keys. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { BasicStore } from '../../src/store/basic-store.js';
+
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+/** Returns a function that counts the store's open watches. */
+function countWatches(t: TestContext, store: TestStore): () => number {
+  const { mock } = t.mock.method(BasicStore.backendOf(store), 'watch');
+  return () => mock.calls.filter((call) => !call.arguments[1]?.signal.aborted).length;
+}
+
+test('all loops that follow one key share a watch, which ends with the last loop', async (t) => {
+  await using store = testStore();
+  const watches = countWatches(t, store);
+  const count = store.value('count').json({ initial: 0 });
+  const seen = times(200, () => [] as number[]);
+  const loops = seen.map(async (values) => {
+    for await (const value of count.follow()) if (values.push(value) === 4) break;
+  });
+
+  await store.clock.advance(10);
+  for (const value of [1, 2]) await count.put(value);
+  await store.clock.advance(10);
+  assert.equal(watches(), 1);
+  await count.put(3);
+  await Promise.all(loops);
+  for (const values of seen) assert.deepEqual(values, [0, 1, 2, 3]);
+  assert.equal(watches(), 0);
+});
+
+test('loops that begin at any time and read at any pace get every later value once', async (t) => {
+  for (let seed = 1; seed <= 10; seed++) {
+    await using store = testStore({ seed, delayMs: 5 });
+    const watches = countWatches(t, store);
+    const text = store.value('text').text({ initial: '0' });
+    const last = 60;
+    let written = 0;
+
+    const loops = times(12, async (at) => {
+      await new Promise<void>((resolve) => store.clock.after(store.random() * 400, resolve));
+      const [floor, values] = [written, [] as number[]];
+      for await (const value of text.follow()) {
+        if (values.push(Number.parseInt(value, 10)) > 0 && values.at(-1) === last) break;
+        if (at % 3 === 0) await new Promise<void>((resolve) => store.clock.after(at * 10, resolve));
+      }
+      const [first = -1] = values;
+      assert.ok(first >= floor, `seed ${seed}`);
+      assert.deepEqual(
+        values,
+        times(last - first + 1, (n) => first + n),
+        `seed ${seed}`,
+      );
+    });
+    const writer = async (): Promise<void> => {
+      // Large values push a slow loop off the shared watch.
+      for (; written < last; written++) await text.put(`${written + 1}`.padEnd(20_000));
+    };
+    await Promise.all([writer(), ...loops, store.clock.advance(20_000)]);
+    assert.equal(watches(), 0);
+  }
+});
+
+test('a loop that stops reading does not keep a watch after its signal is aborted', async (t) => {
+  await using store = testStore();
+  const watches = countWatches(t, store);
+  const stop = new AbortController();
+  const values = store.value('a').text().follow({ signal: stop.signal });
+  await values.next();
+  await Promise.all([values.next(), store.kv.put('a', '1')]);
+  assert.equal(watches(), 1);
+  stop.abort();
+  assert.equal(watches(), 0);
+});
+
+test("the parties of one store share the barrier's keys", async (t) => {
+  await using store = testStore();
+  const backend = BasicStore.backendOf(store);
+  const [ranges, watches] = [t.mock.method(backend, 'range'), t.mock.method(backend, 'watch')];
+  await Promise.all(times(300, () => store.barrier('start', { count: 300 })));
+  assert.ok(ranges.mock.callCount() <= 3, `${ranges.mock.callCount()} reads`);
+  assert.ok(watches.mock.callCount() <= 3, `${watches.mock.callCount()} watches`);
+});
+
+test('every party passes a barrier that the others leave at once', async () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    await using store = testStore({ seed, delayMs: 20 });
+    const stores = [store, store.another()];
+    let passed = 0;
+    const parties = times(9, async (at) => {
+      await (await stores[at % 2]?.barrier('start', { count: 9 }))?.release();
+      passed += 1;
+    });
+    await store.clock.advance(2_000);
+    assert.equal(passed, 9, `seed ${seed}`);
+    await Promise.all(parties);
+  }
+});
+
+test('a party that gives up no longer counts, and does not end the wait of the others', async () => {
+  await using store = testStore();
+  const early = assert.rejects(store.barrier('start', { count: 3, waitMs: 100 }), { kind: 'conflict' });
+  let passed = 0;
+  const arrive = () => store.barrier('start', { count: 3 }).then(() => (passed += 1));
+  const parties = [arrive()];
+  await Promise.all([early, store.clock.advance(300)]);
+  parties.push(arrive());
+  await store.clock.advance(100);
+  assert.equal(passed, 0);
+  await Promise.all([...parties, arrive()]);
+});
