@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-frameworks test-kubernetes clients coverage check reference format build build-programs package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-frameworks test-kubernetes clients coverage check reference format build build-programs package image freeze simulate failover calls bench bench-etcd bench-jobs bench-features mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
@@ -109,6 +109,11 @@ bench-jobs: build ## measure the client and the recipes beside Redis, in about 2
 	@sh tools/install-test-tools.sh redis
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 	@node bench/dist/jobs/failover.js $(if $(WRITE),--write)
+
+bench-features: build ## find slow corners: time every feature at two sizes, in about 6 minutes; WRITE=1 updates the benchmarks page
+	@sh tools/install-test-tools.sh redis
+	@$(if $(ETCD),true,sh tools/install-test-tools.sh benchmarks)
+	@node bench/dist/features/main.js $(if $(WRITE),--write)
 
 mutants: build ## plant bugs in copies of the code, check that each is still found, and write the table
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md

@@ -12,7 +12,7 @@
 #     install-test-tools.sh kubernetes    Debian's programs, kubeadm, kubectl and the control plane (needs micromamba), and etcd 3.7 (needs Go)
 #     install-test-tools.sh kubelet       the same, and helm and CoreDNS, for `make test-kubelet`
 #     install-test-tools.sh node 22 24    only the newest Node.js of these major versions, in .tools/node-22 and so on
-#     install-test-tools.sh redis         Redis (needs micromamba) and its libraries for Node.js, which `make bench-jobs` measures
+#     install-test-tools.sh redis         Redis (needs micromamba) and its libraries for Node.js, which the benchmarks measure
 #     install-test-tools.sh vendure       only Vendure and PostgreSQL (needs micromamba), for `make test-vendure`
 #
 # A program that cannot be installed is reported, but is no error here: each test decides whether it skips or fails.

@@ -18,7 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { EtcdServers, freePorts } from '@quorate/testkit';
 import { versionOf } from '../etcd/cluster.js';
-import { positive } from '../etcd/options.js';
+import { matching, positive } from '../etcd/options.js';
 import { sectionWithRows, table, withSections } from '../etcd/report.js';
 import { median, shown } from '../etcd/statistics.js';
 import { ROOT } from '../etcd/systems.js';
@@ -49,16 +49,10 @@ if (values.write && (values.systems ?? before) !== undefined) {
 const rounds = Math.ceil(positive('rounds', values.rounds));
 const ms = positive('seconds', values.seconds) * 1000;
 const keys = positive('keys', values.keys);
-const chosen = matching('rows', Object.keys({ ...ROWS, ...TIME_ROWS, ...MEMORY_ROWS }));
+const chosen = matching('rows', values.rows, Object.keys({ ...ROWS, ...TIME_ROWS, ...MEMORY_ROWS }));
 const rateRows = chosen.filter((row) => row in ROWS);
 const timeRows = chosen.filter((row) => row in TIME_ROWS);
 const memoryRows = chosen.filter((row) => row in MEMORY_ROWS);
-
-function matching(option: 'rows' | 'systems', all: readonly string[]): readonly string[] {
-  const found = all.filter((name) => new RegExp(values[option] ?? '').test(name));
-  if (found.length === 0) throw new Error(`--${option} matches none of: ${all.join('; ')}`);
-  return found;
-}
 
 type Rows = readonly string[];
 
@@ -112,7 +106,7 @@ const SYSTEMS: Readonly<Record<string, (rows: Rows) => Promise<Rates>>> = {
   [THREE]: (rows) => onCluster(rows, ROOT, 3),
   '`open()`': (rows) => inDirectory((dir) => run(rows, { kind: 'open', checkout: ROOT, dir })),
 };
-const systems = matching('systems', Object.keys(SYSTEMS));
+const systems = matching('systems', values.systems, Object.keys(SYSTEMS));
 
 function measure(name: string, rows: Rows, step: string): Promise<Rates> {
   console.error(`${Math.round(performance.now() / 1000)} s: ${name}, ${step}`);

@@ -12,8 +12,9 @@ import { type JobQueue, type Jobs, type Messaging, PAYLOAD, TTL_MS, WINDOW_MS } 
 export const REDIS_SERVER: string = path.join(TOOLS, 'redis', 'bin', 'redis-server');
 
 type Closable = { close(): Promise<void> };
-type Command = 'get' | 'set' | 'script' | 'evalsha' | 'dbsize' | 'info' | 'publish' | 'subscribe';
-type RedisClient = EventEmitter & Record<Command, (...given: unknown[]) => Promise<unknown>> & { disconnect(): void };
+type Command = 'call' | 'get' | 'set' | 'script' | 'evalsha' | 'dbsize' | 'info' | 'publish' | 'subscribe';
+export type RedisClient = EventEmitter &
+  Record<Command, (...given: unknown[]) => Promise<unknown>> & { disconnect(): void };
 
 /** The little that this file uses of each library. */
 interface Libraries {
@@ -24,13 +25,20 @@ interface Libraries {
   ) => { lock(name: string, ms: number): Promise<{ unlock(): Promise<void> }> };
   'rate-limiter-flexible': { RateLimiterRedis: new (options: object) => Limiter };
   bullmq: {
-    Queue: new (
-      name: string,
-      options: object,
-    ) => Closable & Record<'add' | 'upsertJobScheduler' | 'waitUntilReady', (...given: unknown[]) => Promise<unknown>>;
-    FlowProducer: new (options: object) => Closable & { add(flow: object): Promise<unknown> };
-    Worker: new (name: string, handle: () => Promise<void>, options: object) => Closable;
+    Queue: new (name: string, options: object) => BullMq['queue'];
+    FlowProducer: new (options: object) => BullMq['flows'];
+    Worker: new (name: string, handle: () => Promise<unknown>, options: object) => Closable;
   };
+}
+
+type JobCall = 'add' | 'addBulk' | 'getJob' | 'getJobs' | 'remove' | 'retryJobs' | 'promoteJobs' | 'clean';
+type QueueCall = JobCall | 'obliterate' | 'upsertJobScheduler' | 'waitUntilReady';
+
+/** BullMQ's objects for one queue. */
+export interface BullMq {
+  readonly queue: Closable & Record<QueueCall, (...given: unknown[]) => Promise<unknown>>;
+  readonly flows: Closable & { add(flow: object): Promise<unknown> };
+  worker(handle: () => Promise<unknown>, concurrency: number): Closable;
 }
 
 interface Limiter {
@@ -89,7 +97,7 @@ export function redisClient(port: number): RedisClient {
   return new (library('ioredis'))(connectionTo(port));
 }
 
-export function redis(port: number): Jobs {
+export function redis(port: number): Jobs & { readonly disconnect: () => void } {
   const client = redisClient(port);
   // Redlock polls. Its default pause of 200 ms would measure only that pause.
   const locks = new (library('redlock'))([client], { retryCount: -1, retryDelay: 1, retryJitter: 1 });
@@ -112,7 +120,8 @@ export function redis(port: number): Jobs {
     limit,
     fixedWindow: limit,
     channel: (name) => redisChannel(name, connectionTo(port)),
-    queue: (name) => bullQueue(name, connectionTo(port)),
+    queue: (name) => bullQueue(name, port),
+    disconnect: () => client.disconnect(),
   };
 }
 
@@ -136,18 +145,24 @@ export function redisChannel(name: string, connection: object): Messaging {
   };
 }
 
-async function bullQueue(name: string, connection: object): Promise<JobQueue> {
+export async function bullMq(name: string, port: number): Promise<BullMq> {
   const { FlowProducer, Queue, Worker } = library('bullmq');
+  const connection = connectionTo(port);
   const queue = new Queue(name, { connection });
   const flows = new FlowProducer({ connection });
-  const job = { name: 'job', queueName: name, data: PAYLOAD, opts: { removeOnComplete: true } };
   await queue.waitUntilReady();
+  return { queue, flows, worker: (handle, concurrency) => new Worker(name, handle, { connection, concurrency }) };
+}
+
+async function bullQueue(name: string, port: number): Promise<JobQueue> {
+  const { queue, flows, worker: startWorker } = await bullMq(name, port);
+  const job = { name: 'job', queueName: name, data: PAYLOAD, opts: { removeOnComplete: true } };
   return {
     add: () => queue.add('job', PAYLOAD, { removeOnComplete: true }),
     addTree: (length) => flows.add({ ...job, children: Array.from({ length }, () => job) }),
     repeat: (id, pattern, tz) => queue.upsertJobScheduler(id, { pattern, tz }, { data: PAYLOAD }),
     work(concurrency, handle) {
-      const worker = new Worker(name, () => Promise.resolve(handle()), { connection, concurrency });
+      const worker = startWorker(() => Promise.resolve(handle()), concurrency);
       return Promise.resolve(() => worker.close());
     },
     close: () => flows.close().then(() => queue.close()),

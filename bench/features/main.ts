@@ -1,0 +1,140 @@
+/**
+ * Measures the CPU time and the memory of every feature, through each interface, at a usual size and at ten times that.
+ * docs/reference/benchmarks.md explains the method. It exits with 1 if a row fails or grows too fast.
+ *
+ *     node bench/dist/features/main.js [--write] [--rows REGEX] [--through REGEX] [--scale 1] [--before CHECKOUT]
+ *
+ * --write     puts the worst rows into that page, besides printing all
+ * --through   chooses among embedded, shared, connect, browser, cli and page, and the peers Redis and etcd
+ * --scale     multiplies all sizes
+ * --before    adds a column for another built checkout
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { versionOf } from '../etcd/cluster.js';
+import { matching, positive } from '../etcd/options.js';
+import { withSections } from '../etcd/report.js';
+import { ETCD, ROOT } from '../etcd/systems.js';
+import type { Cost } from './meter.js';
+import { gapOf, growsTooFast, type Result, tableOf, worstFirst } from './report.js';
+import { type Row, SCALE } from './row.js';
+import { COMPARED, INTERFACES, type Interface, jobOf, PEERS, type Peer, ROWS } from './rows.js';
+import { Runner } from './runner.js';
+
+const PUBLISHED_ROWS = 10;
+/** The further runs of a row that looks bad. V8's warm-up or a snapshot of the server may have spoiled the first. */
+const RETRIES = 2;
+const SUSPECT_GAP = 3;
+/** Each call of the browser client is an HTTP request of its own, so its sizes are smaller. */
+const BROWSER_SCALE = 0.2;
+
+const { values } = parseArgs({
+  options: {
+    write: { type: 'boolean', default: false },
+    rows: { type: 'string' },
+    through: { type: 'string' },
+    scale: { type: 'string' },
+    before: { type: 'string' },
+  },
+});
+if (values.write && (values.rows ?? values.through ?? values.scale ?? values.before) !== undefined) {
+  throw new Error('--write needs the whole table: leave out the other options');
+}
+const scale = positive('scale', values.scale ?? '1');
+const rows = matching('rows', values.rows, Object.keys(ROWS));
+const chosen = matching('through', values.through, [...PEERS, ...INTERFACES]);
+
+function sizeOf(row: string, through: Interface | Peer): number {
+  return Math.ceil((ROWS[row] as Row).size * scale * (through === 'browser' ? BROWSER_SCALE : 1));
+}
+
+/** Measures each chosen row that has a job for this interface or peer. */
+async function measureAll<Figure>(
+  through: Interface | Peer,
+  checkout: string,
+  measure: (runner: Runner, row: string, size: number) => Promise<Figure>,
+): Promise<Map<string, Figure>> {
+  const figures = new Map<string, Figure>();
+  if (!chosen.includes(through)) return figures;
+  console.error(`${Math.round(performance.now() / 1000)} s: ${through}`);
+
+  await using runner = new Runner(through, checkout);
+  for (const row of rows.filter((name) => jobOf(name, through) !== undefined)) {
+    try {
+      // This run is the warm-up. A command starts cold in any case.
+      if (through !== 'cli') await runner.run({ row, size: sizeOf(row, through), hasMemory: false });
+      figures.set(row, await measure(runner, row, sizeOf(row, through)));
+    } catch (error) {
+      console.error(error);
+      process.exitCode = 1;
+    }
+  }
+  return figures;
+}
+
+async function largeMs(runner: Runner, row: string, size: number): Promise<number> {
+  const run = async (): Promise<number> => (await runner.run({ row, size: SCALE * size, hasMemory: false })).cpuMs;
+  return Math.min(await run(), await run());
+}
+
+function least(one: Cost, other: Cost): Cost {
+  return { cpuMs: Math.min(one.cpuMs, other.cpuMs), bytes: Math.min(one.bytes, other.bytes) };
+}
+
+const peerMs = new Map<Peer, Map<string, number>>();
+for (const peer of PEERS) peerMs.set(peer, await measureAll(peer, ROOT, largeMs));
+
+function peersOf(row: string, through: Interface): Record<string, number> {
+  const comparable = [...peerMs].filter(([peer, ms]) => ms.has(row) && COMPARED[peer].includes(through));
+  return Object.fromEntries(comparable.map(([peer, ms]) => [peer, ms.get(row) as number]));
+}
+
+/** The large size runs first. Code that V8 has not optimized yet would otherwise hide a part of the growth. */
+async function resultOf(
+  runner: Runner,
+  row: string,
+  through: Interface,
+  beforeMs: number | undefined,
+): Promise<Result> {
+  const size = sizeOf(row, through);
+  const runLarge = (): Promise<Cost> => runner.run({ row, size: SCALE * size, hasMemory: true });
+  const [large, usual] = [await runLarge(), await runner.run({ row, size, hasMemory: true })];
+  const peers = peersOf(row, through);
+
+  let result: Result = {
+    row,
+    through,
+    size,
+    outputGrowth: ROWS[row]?.outputGrowth ?? SCALE,
+    usual,
+    large,
+    peers,
+    beforeMs,
+  };
+  for (let retry = 0; retry < RETRIES && (growsTooFast(result) || gapOf(result) > SUSPECT_GAP); retry++) {
+    result = { ...result, large: least(result.large, await runLarge()) };
+  }
+  return result;
+}
+
+const results: Result[] = [];
+for (const through of INTERFACES) {
+  const before = values.before === undefined ? undefined : await measureAll(through, values.before, largeMs);
+  results.push(
+    ...(await measureAll(through, ROOT, (runner, row) => resultOf(runner, row, through, before?.get(row)))).values(),
+  );
+}
+
+const sorted = worstFirst(results);
+const excessive = results.filter(growsTooFast).length;
+const verdict = `The ${rows.length} features make ${results.length} rows, of which ${excessive} grow too fast.`;
+console.log(`${tableOf(sorted)}\n\n${verdict}`);
+
+if (values.write && process.exitCode === undefined) {
+  const file = path.join(ROOT, 'docs/reference/benchmarks.md');
+  const worst = sorted.filter(({ row }, at) => sorted.findIndex((other) => other.row === row) === at);
+  const features = `${verdict} The ratios to etcd are to its version ${/\d[\d.]+/.exec(versionOf(ETCD))?.[0]}.\n\n${tableOf(worst.slice(0, PUBLISHED_ROWS))}`;
+  writeFileSync(file, withSections(readFileSync(file, 'utf8'), { features }));
+}
+if (excessive > 0) process.exitCode = 1;
