@@ -5,22 +5,17 @@
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { isWithin, parseBounds } from '@quorate/proto/counter-bounds';
 import { COMPUTATIONS, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
-import { backoffMs } from '../common/backoff.js';
 import type { Bounds } from '../common/bounds.js';
-import { pause } from '../common/clock.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { octets } from '../common/octets.js';
-import { cancelledError } from '../common/signals.js';
+import { keyIdOf, octets } from '../common/octets.js';
 import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import { boundedIncrementsIn, outOfBoundsError } from './bounded-increments.js';
 import type { Leases } from './leases.js';
 import { when } from './operations.js';
 import { refusal } from './refused-keys.js';
+import type { WriteTurns } from './write-turns.js';
 
 type Put = MessageInit<PutRequest>;
-
-/** Maximum backoff in milliseconds after a write conflict. */
-const PAUSE_MS_MAX = 50;
 
 /**
  * Asks a transaction to save a copy of a computed value, such as the result of an increment, under other keys.
@@ -122,20 +117,9 @@ export class EmulatedWrite {
     this.#keys = this.#extendedPuts.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
-  /**
-   * Retries without the local locks of contention.ts: against a stream of other writes, one attempt at a time would
-   * commit less.
-   */
-  async run(): Promise<TxnResult> {
+  async run(turns: WriteTurns): Promise<TxnResult> {
     try {
-      for (let attempts = 1; ; attempts += 1) {
-        const result = await this.#attempt();
-        if (result !== undefined) return result;
-
-        const { signal } = this.#remaining();
-        await pause(this.#backend.clock, this.#backend.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), signal);
-        if (signal?.aborted === true) throw cancelledError(signal);
-      }
+      return await turns.run(this.#keys.map(keyIdOf).join(), this.#remaining, () => this.#attempt());
     } catch (error) {
       // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire
       // instead of revoking them.

@@ -15,6 +15,7 @@ import { withBoundedKey } from './bounded-increments.js';
 import { EmulatedWrite, type ValueCopy } from './emulated-write.js';
 import { Extension } from './extension.js';
 import type { Leases } from './leases.js';
+import { WriteTurns } from './write-turns.js';
 
 function isExtended({ requestPut, requestTxn }: Operation): boolean {
   if (requestTxn !== undefined) return hasExtensions(requestTxn);
@@ -39,11 +40,13 @@ export class ExtendedPuts {
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #extension: Extension;
+  readonly #turns: WriteTurns;
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
     this.#leases = leases;
     this.#extension = new Extension(backend.clock);
+    this.#turns = new WriteTurns(backend);
   }
 
   /**
@@ -59,7 +62,7 @@ export class ExtendedPuts {
       const result = note === undefined ? await this.#extension.use(() => this.#backend.txn(request, call)) : undefined;
       if (result !== undefined) return result;
       const write = { request, extended: [...extensionsOf(request)], note, remaining };
-      return await new EmulatedWrite(this.#backend, this.#leases, write).run();
+      return await new EmulatedWrite(this.#backend, this.#leases, write).run(this.#turns);
     } catch (error) {
       throw withBoundedKey(error, request);
     }
