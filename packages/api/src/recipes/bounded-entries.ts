@@ -16,6 +16,7 @@ import type { Bytes } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { withFallback } from '../common/fallback.js';
 import { octets } from '../common/octets.js';
+import { SharedReads } from '../common/shared-reads.js';
 import { warnOfMistake } from '../common/warnings.js';
 import type { Condition, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
@@ -64,6 +65,8 @@ export class BoundedEntries {
   readonly #turnKey: string;
   readonly #bytesKey: string;
   readonly #halfBytes: number;
+  readonly #valueReads = new SharedReads<Buffer | undefined>();
+  readonly #deletionReads = new SharedReads<Deletions>();
   /** The latest turn that this object has seen. Each write checks it. */
   #turn = 0;
   /** The bytes that may still be added to the store, as of the latest read of its size. */
@@ -97,7 +100,17 @@ export class BoundedEntries {
     return entry?.value;
   }
 
-  async deletionsOf(key: string, call: CallOptions): Promise<Deletions> {
+  /** Like get(), but concurrent calls for one key share their requests, each of which may take `deadlineMs`. */
+  sharedGet(key: string, deadlineMs: number): Promise<Buffer | undefined> {
+    return this.#valueReads.read(`${deadlineMs} ${key}`, () => this.get(key, { deadlineMs }));
+  }
+
+  /** Concurrent calls share their requests, as in sharedGet(). */
+  deletionsOf(key: string, deadlineMs: number): Promise<Deletions> {
+    return this.#deletionReads.read(`${deadlineMs} ${key}`, () => this.#readDeletions(key, { deadlineMs }));
+  }
+
+  async #readDeletions(key: string, call: CallOptions): Promise<Deletions> {
     const [turn, ...gone] = await this.#store.kv.getMany([this.#turnKey, ...this.#inBothHalves('gone', key)], call);
     this.#turn = turn?.version ?? 0;
     return { turn: this.#turn, revision: Math.max(...gone.map((tombstone) => tombstone?.modRevision ?? 0)) };

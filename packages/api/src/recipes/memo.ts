@@ -114,12 +114,14 @@ export class Memo<Input = unknown, Output = Input> {
   async #get(key: string, load: () => unknown, readers: Readers): Promise<unknown> {
     const begunAt = ++events;
     const remaining = shareDeadline(this.#store.clock, { deadlineMs: this.#deadlineMs });
+    const inTime = <Result>(read: () => Promise<Result>): Promise<Result> =>
+      bounded(this.#store.clock, remaining(), 'rejected', read);
     let deletions: Deletions | undefined;
     try {
-      const stored = await this.#entries.get(key, { deadlineMs: this.#deadlineMs });
+      const stored = await inTime(() => this.#entries.sharedGet(key, this.#deadlineMs));
       const hit = stored && (await this.#decodeStored(stored));
       if (hit !== undefined) return hit.value;
-      deletions = await this.#entries.deletionsOf(key, remaining());
+      deletions = await inTime(() => this.#entries.deletionsOf(key, this.#deadlineMs));
     } catch (error) {
       ignoreOutage(error);
     }

@@ -177,6 +177,20 @@ test('a later miss joins a running load, whatever other keys are deleted meanwhi
   assert.deepEqual([await first, await second, await memo.get('a', () => 'third')], ['first', 'first', 'first']);
 });
 
+test('concurrent calls for one key share their reads, and each gets a value of its own', async (t) => {
+  const store = testStore();
+  t.after(() => store.close());
+  const memo = store.memo('m/', { bytesMax: 2 ** 20 });
+  const reads = t.mock.method(store.kv, 'getMany');
+  const getAll = () => Promise.all(Array.from({ length: 500 }, () => memo.get('a', () => ({ price: 10 }))));
+
+  await getAll();
+  assert.ok(reads.mock.callCount() <= 5, `${reads.mock.callCount()} reads for the misses`);
+  reads.mock.resetCalls();
+  assert.equal(new Set(await getAll()).size, 500);
+  assert.equal(reads.mock.callCount(), 2);
+});
+
 test('an entry ends after ttlMs, and a failed load is not cached', async () => {
   const store = testStore();
   const memo = store.memo('m/', { ...OPTIONS, ttlMs: 5_000 });
