@@ -405,10 +405,11 @@ export class Store extends LeaseQueries {
     resultsMax = Infinity,
     startWalk?: StartWalk,
     cachedReads?: CachedReads,
+    isQuery = false,
   ): KeyspaceWriter {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     const { keyspace, eventsMax, deferredKeysMin, revision, compactRevision } = this;
-    const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, startWalk, cachedReads };
+    const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, startWalk, cachedReads, isQuery };
     return new KeyspaceWriter(
       keyspace,
       revision,
@@ -604,7 +605,7 @@ export class Store extends LeaseQueries {
 
   /** Like query(), but postpones large reads. */
   longQuery(operation: TxnOperation): Response | LongResponse {
-    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#startWalk);
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#startWalk, undefined, true);
     const response = this.#query(operation, writer);
     return writer.walks === undefined ? response : { response, walks: writer.walks };
   }

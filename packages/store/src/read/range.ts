@@ -1,7 +1,7 @@
 /** Reads a range of keys at a revision, by the rules [E1] to [E6]. */
 
 import { newestVersion } from '../keyspace/tree.js';
-import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { ErrorResponse, KeyValue, RangeOperation, RangeResponse } from '../model/types.js';
 import { hasFilters, RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
@@ -26,19 +26,36 @@ export function readRange(
   const refusal = checkRevision(operation.revision, view.revision, view.compactRevision);
   if (refusal !== undefined) return refusal;
 
-  const keyValues: KeyValue[] = [];
-  const { key, countOnly, keysOnly } = operation;
-  if (isPointLookup(operation) && (countOnly || !hasFilters(operation))) {
-    const version = newestVersion(view.root, view.record.versions, key);
-    const count = version === NO_VERSION || isTombstone(version) ? 0 : 1;
-    if (count > 0 && !countOnly) keyValues.push(view.record.keyValue(key, version, keysOnly));
-    return { kind: 'range', revision: view.revision, keyValues, more: false, count };
+  if (isPointLookup(operation) && (operation.countOnly || !hasFilters(operation))) {
+    return pointResponse(view, operation, newestVersion(view.root, view.record.versions, operation.key));
   }
 
+  const keyValues: KeyValue[] = [];
   const walk = new RangeWalk(view, operation);
   while (!walk.isDone && keyValues.length < resultsMax) if (walk.step()) keyValues.push(walk.keyValue());
   onScan?.(walk.work - keyValues.length);
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
+}
+
+/**
+ * Reads one key at a given revision with one search of the tree, or returns undefined if the key has changed since.
+ * getMany() and transact() name a revision in all requests but their first, and most of their keys are unchanged.
+ */
+export function readUnchangedKey(view: ReadView, operation: RangeOperation): RangeResponse | undefined {
+  const { key, rangeEnd, revision } = operation;
+  if (rangeEnd !== undefined || revision <= 0 || hasFilters(operation)) return undefined;
+  if (checkRevision(revision, view.revision, view.compactRevision) !== undefined) return undefined;
+
+  const { versions } = view.record;
+  const version = newestVersion(view.root, versions, key);
+  if (version !== NO_VERSION && versions.modRevision(version) > revision) return undefined;
+  return pointResponse(view, operation, version);
+}
+
+function pointResponse(view: ReadView, { key, countOnly, keysOnly }: RangeOperation, version: Version): RangeResponse {
+  const count = version === NO_VERSION || isTombstone(version) ? 0 : 1;
+  const keyValues = count > 0 && !countOnly ? [view.record.keyValue(key, version, keysOnly)] : [];
+  return { kind: 'range', revision: view.revision, keyValues, more: false, count };
 }
 
 /**

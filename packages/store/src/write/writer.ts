@@ -38,7 +38,7 @@ import {
   type WriteLimits,
 } from '../model/types.js';
 import { CommandReads, type LongResponse, postponedRangeResponse, type StartWalk } from '../read/long-response.js';
-import { checkRevision, isPointLookup, readRange } from '../read/range.js';
+import { checkRevision, isPointLookup, readRange, readUnchangedKey } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import type { ApplyResult } from './applied.js';
 import type { CachedReads } from './cached-results.js';
@@ -98,6 +98,8 @@ export interface OutputOptions {
   readonly startWalk: StartWalk | undefined;
   /** Defined if the command has a request id. Its small reads are then done whatever the other fields say. */
   readonly cachedReads: CachedReads | undefined;
+  /** Whether the transaction only reads, without a log entry. Its work then counts towards no state of the store. */
+  readonly isQuery: boolean;
 }
 
 export class KeyspaceWriter {
@@ -367,6 +369,7 @@ export class KeyspaceWriter {
 
     const reads = this.#readsFor(isPointLookup(operation));
     const read =
+      (this.#output.isQuery ? readUnchangedKey(this.#view, operation) : undefined) ??
       reads?.read(this.#view, operation) ??
       readRange(this.#view, operation, this.#resultsLeft + 1, (steps) => this.#countScan(steps));
     if ('kind' in read) {
