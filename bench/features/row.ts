@@ -97,7 +97,7 @@ export async function read(items: AsyncIterable<unknown>, count = Infinity): Pro
 /** Returns a function, and a promise that resolves at its `count`-th call. */
 export function countdown(count: number): { readonly tick: () => void; readonly done: Promise<void> } {
   let left = count;
-  let finish = (): void => {};
+  let finish!: () => void;
   const done = new Promise<void>((resolve) => (finish = resolve));
   return { tick: () => void (--left === 0 && finish()), done };
 }

@@ -38,7 +38,7 @@ type QueueCall = JobCall | 'obliterate' | 'upsertJobScheduler' | 'waitUntilReady
 export interface BullMq {
   readonly queue: Closable & Record<QueueCall, (...given: unknown[]) => Promise<unknown>>;
   readonly flows: Closable & { add(flow: object): Promise<unknown> };
-  worker(handle: () => Promise<unknown>, concurrency: number): Closable;
+  readonly worker: (handle: () => Promise<unknown>, concurrency: number) => Closable;
 }
 
 interface Limiter {

@@ -32,7 +32,7 @@ function session(data: unknown = PAYLOAD): object {
 }
 
 async function storageOf(run: StoreRun): Promise<Storage> {
-  const { storageDriver } = await run.load<{ storageDriver(store: unknown): Driver }>('unstorage');
+  const { storageDriver } = await run.load<{ storageDriver: (store: unknown) => Driver }>('unstorage');
   const storage = createStorage({ driver: storageDriver(run.store) });
   run.defer(() => storage.dispose());
   return storage;
@@ -40,7 +40,9 @@ async function storageOf(run: StoreRun): Promise<Storage> {
 
 /** Starts two Socket.IO servers, of which the second has `count` clients. */
 async function socketsOf(run: StoreRun, count: number): Promise<{ sender: Server; clients: Socket[] }> {
-  const { createAdapter } = await run.load<{ createAdapter(store: unknown): ServerOptions['adapter'] }>('socket.io');
+  const { createAdapter } = await run.load<{ createAdapter: (store: unknown) => ServerOptions['adapter'] }>(
+    'socket.io',
+  );
   const start = async (): Promise<Server> => {
     const http = createServer().listen(0, '127.0.0.1');
     await once(http, 'listening');

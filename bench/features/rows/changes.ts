@@ -42,7 +42,7 @@ async function followAll(run: StoreRun, keyOf: (name: string) => string, write: 
 
 async function memoAtRedis({ redis }: RedisRun, key: string): Promise<unknown> {
   const stored = await redis.get(key);
-  return stored === null ? await redis.set(key, JSON.stringify(PAYLOAD)) : JSON.parse(String(stored));
+  return stored === null ? await redis.set(key, JSON.stringify(PAYLOAD)) : JSON.parse(stored as string);
 }
 
 function channelRow(size: number, use: (run: Run, channel: Messaging) => Promise<unknown>): Row {

@@ -67,7 +67,7 @@ export class WriteTurns {
 
   async #inTurn<Result>(line: Line, remaining: () => Bounds, attempt: Attempt<Result>): Promise<Result | undefined> {
     const { last: before, outages } = line;
-    let end = (): void => {};
+    let end!: () => void;
     const ended = new Promise<void>((resolve) => (end = resolve));
     // A write that gives up while it waits must not let the next one overtake those before it.
     const turn = before?.then(() => ended) ?? ended;

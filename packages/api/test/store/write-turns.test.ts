@@ -33,8 +33,8 @@ for (const [processes, requestsMax] of [
 
 function heldTurn(): { turns: WriteTurns; fail: (error: Error) => void } {
   const turns = new WriteTurns({ clock: systemClock, random: () => 0 });
-  let fail = (_: Error): void => {};
-  void turns.run('n', NO_BOUNDS, () => new Promise((_, reject) => (fail = reject))).catch(() => {});
+  let fail!: (error: Error) => void;
+  void turns.run('n', NO_BOUNDS, () => new Promise((_resolve, reject) => (fail = reject))).catch(() => {});
   return { turns, fail };
 }
 
