@@ -18,13 +18,14 @@ import { withFallback } from '../common/fallback.js';
 import { octets } from '../common/octets.js';
 import { SharedReads } from '../common/shared-reads.js';
 import { warnOfMistake } from '../common/warnings.js';
-import type { Condition, Operation, TxnResult } from '../store/backend.js';
+import type { Condition, KeyValue, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { isOutOfBounds } from '../store/bounded-increments.js';
 import type { Kv } from '../store/kv.js';
 import { op, when } from '../store/operations.js';
 import type { Transaction } from '../store/writes.js';
 import { commit } from './reserve.js';
+import { firstKeyValueOf } from './results.js';
 
 /** Upper bound on the bytes that the quota counts for a key and its lease, beyond the key and the value. */
 const ENTRY_OVERHEAD_BYTES = 512;
@@ -53,6 +54,12 @@ export function isUndeleted(before: Deletions, after: Deletions): boolean {
   return after.revision <= before.revision && (after.turn === before.turn || after.turn === before.turn + 1);
 }
 
+interface Lookup {
+  readonly stored?: Buffer | undefined;
+  readonly deletions?: Deletions;
+}
+
+type Found = readonly (KeyValue | undefined)[];
 type Send = (transaction: Transaction) => Promise<TxnResult>;
 
 /** A program may call `store.memo()` for each request, and the writes in flight must still be counted together. */
@@ -65,8 +72,7 @@ export class BoundedEntries {
   readonly #turnKey: string;
   readonly #bytesKey: string;
   readonly #halfBytes: number;
-  readonly #valueReads = new SharedReads<Buffer | undefined>();
-  readonly #deletionReads = new SharedReads<Deletions>();
+  readonly #lookups = new SharedReads<Lookup>();
   /** The latest turn that this object has seen. Each write checks it. */
   #turn = 0;
   /** The bytes that may still be added to the store, as of the latest read of its size. */
@@ -93,25 +99,45 @@ export class BoundedEntries {
   }
 
   async get(key: string, call?: CallOptions, kv: Pick<Kv, 'getMany'> = this.#store.kv): Promise<Buffer | undefined> {
-    const [one, other] = await kv.getMany(this.#inBothHalves('value', key), call);
+    return this.#valueIn(await kv.getMany(this.#inBothHalves('value', key), call));
+  }
+
+  /**
+   * Reads an entry, or the key's deletions if there is none. Concurrent calls for one key share their requests, each of
+   * which may take `deadlineMs`.
+   */
+  lookUp(key: string, deadlineMs: number): Promise<Lookup> {
+    return this.#lookups.read(`${deadlineMs} ${key}`, async () => {
+      const entries = this.#inBothHalves('value', key);
+      const { succeeded: isMiss, results } = await BasicStore.backendOf(this.#store).txn(
+        {
+          compare: entries.map((entry) => when.absent(entry)),
+          success: this.#deletionKeys(key).map((name) => op.get(name)),
+          failure: entries.map((entry) => op.get(entry)),
+        },
+        { deadlineMs },
+      );
+      const found = results.map(firstKeyValueOf);
+      return isMiss ? { deletions: this.#deletionsIn(found) } : { stored: this.#valueIn(found) };
+    });
+  }
+
+  async deletionsOf(key: string, call: CallOptions): Promise<Deletions> {
+    return this.#deletionsIn(await this.#store.kv.getMany(this.#deletionKeys(key), call));
+  }
+
+  #valueIn([one, other]: Found): Buffer | undefined {
     const entry = one ?? other;
     // A cache that gets only hits must yield to other data too.
     if (entry !== undefined) void this.#roomFor(0);
     return entry?.value;
   }
 
-  /** Like get(), but concurrent calls for one key share their requests, each of which may take `deadlineMs`. */
-  sharedGet(key: string, deadlineMs: number): Promise<Buffer | undefined> {
-    return this.#valueReads.read(`${deadlineMs} ${key}`, () => this.get(key, { deadlineMs }));
+  #deletionKeys(key: string): string[] {
+    return [this.#turnKey, ...this.#inBothHalves('gone', key)];
   }
 
-  /** Concurrent calls share their requests, as in sharedGet(). */
-  deletionsOf(key: string, deadlineMs: number): Promise<Deletions> {
-    return this.#deletionReads.read(`${deadlineMs} ${key}`, () => this.#readDeletions(key, { deadlineMs }));
-  }
-
-  async #readDeletions(key: string, call: CallOptions): Promise<Deletions> {
-    const [turn, ...gone] = await this.#store.kv.getMany([this.#turnKey, ...this.#inBothHalves('gone', key)], call);
+  #deletionsIn([turn, ...gone]: Found): Deletions {
     this.#turn = turn?.version ?? 0;
     return { turn: this.#turn, revision: Math.max(...gone.map((tombstone) => tombstone?.modRevision ?? 0)) };
   }

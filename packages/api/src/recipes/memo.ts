@@ -114,14 +114,13 @@ export class Memo<Input = unknown, Output = Input> {
   async #get(key: string, load: () => unknown, readers: Readers): Promise<unknown> {
     const begunAt = ++events;
     const remaining = shareDeadline(this.#store.clock, { deadlineMs: this.#deadlineMs });
-    const inTime = <Result>(read: () => Promise<Result>): Promise<Result> =>
-      bounded(this.#store.clock, remaining(), 'rejected', read);
     let deletions: Deletions | undefined;
     try {
-      const stored = await inTime(() => this.#entries.sharedGet(key, this.#deadlineMs));
-      const hit = stored && (await this.#decodeStored(stored));
+      const lookUp = (): ReturnType<BoundedEntries['lookUp']> => this.#entries.lookUp(key, this.#deadlineMs);
+      const found = await bounded(this.#store.clock, remaining(), 'rejected', lookUp);
+      const hit = found.stored && (await this.#decodeStored(found.stored));
       if (hit !== undefined) return hit.value;
-      deletions = await inTime(() => this.#entries.deletionsOf(key, this.#deadlineMs));
+      deletions = found.deletions ?? (await this.#entries.deletionsOf(key, remaining()));
     } catch (error) {
       ignoreOutage(error);
     }

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { z } from 'zod';
+import { BasicStore } from '../../src/store/basic-store.js';
 import { bytesOfMemo } from '../memo-contract.js';
 import { testStoreIn } from '../stores.js';
 
@@ -181,11 +182,14 @@ test('concurrent calls for one key share their reads, and each gets a value of i
   const store = testStore();
   t.after(() => store.close());
   const memo = store.memo('m/', { bytesMax: 2 ** 20 });
-  const reads = t.mock.method(store.kv, 'getMany');
+  const reads = t.mock.method(BasicStore.backendOf(store), 'txn');
   const getAll = () => Promise.all(Array.from({ length: 500 }, () => memo.get('a', () => ({ price: 10 }))));
 
+  await memo.get('alone', () => 1);
+  assert.equal(reads.mock.callCount(), 2, 'a miss takes one read and one write');
+  reads.mock.resetCalls();
   await getAll();
-  assert.ok(reads.mock.callCount() <= 5, `${reads.mock.callCount()} reads for the misses`);
+  assert.ok(reads.mock.callCount() <= 3, `${reads.mock.callCount()} requests for the misses`);
   reads.mock.resetCalls();
   assert.equal(new Set(await getAll()).size, 500);
   assert.equal(reads.mock.callCount(), 2);
