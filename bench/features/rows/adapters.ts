@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { promisify } from 'node:util';
 import { Keyv } from 'keyv';
 import { Server, type ServerOptions } from 'socket.io';
 import { io as connectSocket, type Socket } from 'socket.io-client';
@@ -24,7 +23,10 @@ async function keyvOf(run: StoreRun, options?: object): Promise<Keyv> {
 
 async function sessionsOf(run: StoreRun, entry = 'express-session'): Promise<Call> {
   const adapter = await adapterOf(run, entry, 'SessionStore');
-  return (method, ...given) => Reflect.apply(promisify(adapter[method] as Adapter[string]), adapter, given);
+  return (method, ...given) =>
+    new Promise((resolve, reject) =>
+      adapter[method]?.(...given, (error: unknown, result: unknown) => (error ? reject(error) : resolve(result))),
+    );
 }
 
 function session(data: unknown = PAYLOAD): object {
