@@ -2,14 +2,7 @@
  * Connects a command to etcd's API through @quorate/client, and turns the client's errors into the command's failure.
  */
 
-import {
-  Client,
-  ClientError,
-  type ClientOptions as ClientSettings,
-  ClientStore,
-  connect,
-  StoreError,
-} from '@quorate/client';
+import { Client, ClientError, type ClientOptions as ClientSettings, type StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common';
 import { withAdvice } from '../common/advice.js';
@@ -37,7 +30,7 @@ export function isSharedDirectory({ addresses }: ConnectionSettings): boolean {
  * Creates a client. For a shared directory, first checks that its host process responds. A killed host leaves its
  * socket behind, where `quorate lock` would wait for ever.
  */
-async function createClient(connection: ConnectionSettings): Promise<Client> {
+export async function createClient(connection: ConnectionSettings): Promise<Client> {
   const { Range } = SERVICES['etcdserverpb.KV'];
   const client = new Client(settingsOf(connection));
   if (!isSharedDirectory(connection)) return client;
@@ -49,31 +42,6 @@ async function createClient(connection: ConnectionSettings): Promise<Client> {
       throw clientFailure(error);
     });
   return client;
-}
-
-/**
- * Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its
- * timeout.
- */
-export async function withStore<Result>(
-  io: CliIo,
-  options: ClientFlags,
-  work: (store: ClientStore) => Promise<Result>,
-): Promise<Result> {
-  let store: ClientStore | undefined;
-  try {
-    const context = contextOf(io, options);
-    // connect() asks for a server's status, which the host of a shared directory does not serve.
-    store = isSharedDirectory(context)
-      ? new ClientStore(await createClient(context))
-      : await connect(settingsOf(context));
-    return await work(store);
-  } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
-    throw storeFailure(error);
-  } finally {
-    await store?.close();
-  }
 }
 
 const FULL_ETCD =

@@ -6,8 +6,9 @@ import { decodeLines, TextFileError } from '@quorate/server/config';
 import { sizeOfFile, streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
-import { storeFailure, withStore } from '../connection/client.js';
+import { storeFailure } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 import { BatchWriter } from './batches.js';
 import { entriesOf, type SkippedCounts } from './import-formats.js';
 

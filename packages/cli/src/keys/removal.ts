@@ -1,8 +1,8 @@
 /** `quorate del --prefix` and `quorate compact`: the two steps that free space in a store. */
 import { pluralize } from '@quorate/common/plural';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { withStore } from '../connection/client.js';
 import { type ClientFlags, contextOf } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 import { jsonField } from './keys.js';
 import { resolveRevision } from './past.js';
 import type { PointInTimeOptions } from './past-options.js';

@@ -2,8 +2,8 @@
 import { type Condition, type Operation, type OperationResult, op, when } from '@quorate/api';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 import { etcdctlCondition, etcdctlOperation, isEtcdctlSyntax } from './etcdctl-txn.js';
 import { jsonField } from './keys.js';
 

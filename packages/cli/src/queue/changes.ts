@@ -3,8 +3,8 @@ import { changeInOrder } from '@quorate/api/internal';
 import type { JobState, QueuedJob } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 import { findLossyNumber } from './json-numbers.js';
 import { requireQueue } from './reports.js';
 

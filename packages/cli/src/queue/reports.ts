@@ -16,8 +16,8 @@ import { pluralize } from '@quorate/common/plural';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { formatDuration, formatUtcTime } from '../common/times.js';
-import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 
 export interface JobsFlags extends ClientFlags {
   readonly state?: JobState;

@@ -1,8 +1,8 @@
 /** `quorate schedule trigger`, `pause`, `resume` and `destroy`. */
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 import { requireSchedule } from './reports.js';
 
 const CHANGES = { trigger: 'triggered', pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;

@@ -3,8 +3,8 @@ import type { ClientStore, EndedRun, ScheduleProcess, ScheduleStatus } from '@qu
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { formatDuration, formatUtcTime } from '../common/times.js';
-import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
+import { withStore } from '../connection/store.js';
 
 /** Number of schedules that are read at a time. */
 const CONCURRENT_READS_MAX = 32;

@@ -106,7 +106,8 @@ function step(root: Node, from: Node, nibble: number, numbers: ReadonlyMap<Node,
   return entry | (numbers.get(node) as number);
 }
 
-const { steps: STEPS, mayEnd: MAY_END } = buildTable();
+/** Built at the first use: Quorate sends no Huffman codes, so most commands never need it. */
+let table: ReturnType<typeof buildTable> | undefined;
 
 /**
  * Returns an upper bound on the decoded length. The shortest Huffman code has five bits, so five bits decode to at most
@@ -121,18 +122,19 @@ export function decodedBytesMax(encodedBytes: number): number {
  * length.
  */
 export function decodeHuffman(source: Uint8Array, start: number, end: number, target: Uint8Array): number {
+  const { steps, mayEnd } = (table ??= buildTable());
   let state = 0;
   let length = 0;
   for (let at = start; at < end; at++) {
     const byte = source[at] as number;
-    const high = STEPS[state * 16 + (byte >>> 4)] as number;
+    const high = steps[state * 16 + (byte >>> 4)] as number;
     if ((high & HAS_SYMBOL) !== 0) target[length++] = high >>> SYMBOL_SHIFT;
-    const low = STEPS[(high & STATE_MASK) * 16 + (byte & 15)] as number;
+    const low = steps[(high & STATE_MASK) * 16 + (byte & 15)] as number;
     if ((low & HAS_SYMBOL) !== 0) target[length++] = low >>> SYMBOL_SHIFT;
     if (((high | low) & IS_FAILURE) !== 0) throw badCode();
     state = low & STATE_MASK;
   }
-  if (MAY_END[state] === 0) throw badCode();
+  if (mayEnd[state] === 0) throw badCode();
   return length;
 }
 
