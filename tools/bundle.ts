@@ -1,7 +1,7 @@
 /**
  * Bundles the programs `quorate` and `quorate-etcd` and the libraries into a few files. Node.js takes about a
  * millisecond to load each of the 300 modules, so programs start much faster from bundles
- * (docs/internals/decisions/0018).
+ * (docs/internals/decisions/programs-in-few-files.md).
  *
  * Only this repository's packages are bundled. Third-party dependencies stay outside the bundles, so that they keep
  * their licences and get their own updates. Modules that are loaded on demand, such as the simulator, stay in separate

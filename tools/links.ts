@@ -1,7 +1,4 @@
-/**
- * Checks that every linked file and heading exists, as well as every docs/ page cited in source code. A citation may be
- * a file name prefix, such as docs/internals/decisions/0010.
- */
+/** Checks that every linked file and heading exists, as well as every docs/ page cited in source code. */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { anchorOf } from './reference/markdown.js';

@@ -7,7 +7,7 @@
  * Batching. Each turn costs messages and a disk write, so a turn waits until the event loop has read all inputs that
  * have arrived. If inputs keep arriving, the turn waits for a few more rounds of the event loop. The exception is light
  * load: while at most one request is in progress, the turn runs at once
- * (docs/internals/decisions/0004-one-request-at-a-time.md). The further rounds give a cluster 4 to 7 % more throughput.
+ * (docs/internals/decisions/one-request-at-a-time.md). The further rounds give a cluster 4 to 7 % more throughput.
  *
  * Time. The timer only wakes the driver. The driver then reads the clock to count the ticks that are due.
  * - A slightly late timer loses no ticks.
@@ -141,7 +141,7 @@ export class Driver implements NetworkInput {
 
   /**
    * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking
-   * disk write delays no other request (docs/internals/decisions/0004-one-request-at-a-time.md).
+   * disk write delays no other request (docs/internals/decisions/one-request-at-a-time.md).
    */
   get isLightlyLoaded(): boolean {
     const { turns, requests, reads } = this.replica;

@@ -12,9 +12,9 @@
  *   removed while offline, and that can reach only one peer that knows of the removal.
  *
  * Unknown members [M6]: if the member that created a cluster loses its data directory, it can bootstrap the cluster
- * again with the same ids (decision 0010). The new log reuses the old log's indexes and terms for different entries, so
- * the two logs must never mix. A cluster's only voter therefore ignores messages from unknown members. Briefly ignoring
- * a legitimate member is as harmless as losing a message.
+ * again with the same ids (docs/internals/decisions/bootstrapping-from-a-list.md). The new log reuses the old log's
+ * indexes and terms for different entries, so the two logs must never mix. A cluster's only voter therefore ignores
+ * messages from unknown members. Briefly ignoring a legitimate member is as harmless as losing a message.
  *
  * After that voter has become leader and applied an entry of its term, it knows every past and present member of its
  * cluster. If an unknown member then connects, that member must belong to the old cluster, so the voter stops.

@@ -1,6 +1,6 @@
 /**
  * The code of every error that a member sends, and what a client may conclude from that code. Codes are part of the
- * protocol: never rename one, or change its meaning (docs/internals/decisions/0042-refusal-codes.md).
+ * protocol: never rename one, or change its meaning (docs/internals/decisions/refusal-codes.md).
  */
 import type { EtcdErrorName } from './etcd-errors.js';
 

@@ -1,6 +1,6 @@
 /**
  * The gRPC encoding of a request id, which lets the store deduplicate a retried write
- * (docs/internals/decisions/0041-client-sessions.md).
+ * (docs/internals/decisions/client-sessions.md).
  *
  * The call has the `grpc-encoding` REQUEST_ID_ENCODING, and its message is marked as encoded. That message is the
  * request id and then the request:

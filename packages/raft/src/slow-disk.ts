@@ -1,5 +1,5 @@
 /**
- * Decides when a leader steps down because its disk is slow (docs/internals/decisions/0045-slow-is-not-dead.md). An
+ * Decides when a leader steps down because its disk is slow (docs/internals/decisions/slow-is-not-dead.md). An
  * election helps only if the other voters' disks are clearly faster, so the leader compares its time to write an entry
  * with theirs [C6].
  */

@@ -1,6 +1,6 @@
 /**
  * Starts an election before the timeout, when the application has a failure hint that the leader's process is gone
- * (docs/internals/decisions/0039-election-at-once.md).
+ * (docs/internals/decisions/election-at-once.md).
  *
  *     follower --(suspectLeader)--> follower that suspects --(a quorum grants its pre-vote)--> candidate
  *         ^                                   |

@@ -1,7 +1,7 @@
 /**
  * Retries a write that lost its response and had no request id: with etcd, in a browser, or below cluster version 7.
  * Only the backend retries a deduplicated write, because a retry from a higher layer would get a new request id
- * (docs/internals/decisions/0041-client-sessions.md).
+ * (docs/internals/decisions/client-sessions.md).
  */
 import { type Bounds, shareDeadline } from './bounds.js';
 import type { Clock } from './clock.js';

@@ -1,6 +1,6 @@
 /**
  * Decides whether a client's write goes to the leader or to its preferred endpoint, the member that serves its reads
- * and watches (docs/internals/decisions/0044-fewest-round-trips.md). This file has no sockets, so that the simulator
+ * and watches (docs/internals/decisions/fewest-round-trips.md). This file has no sockets, so that the simulator
  * can run it.
  */
 import { backoffMs } from '../common/backoff.js';

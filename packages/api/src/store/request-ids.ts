@@ -1,6 +1,6 @@
 /**
  * The caller's side of client sessions: gives each write a request id for deduplication, and decides whether a failed
- * write is sent again (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the
+ * write is sent again (docs/internals/decisions/client-sessions.md). The client, an embedded member and the
  * simulator all run this code, so it has no sockets and no timers.
  */
 import { NONCE_BOUND, type RequestId } from '@quorate/proto/request-ids';

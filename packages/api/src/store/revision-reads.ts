@@ -1,7 +1,7 @@
 /**
  * A series of reads at one revision: the pages of a scan, or the reads of a transaction. The first is linearizable. The
  * member that has served it has the revision, and the permissions of that moment, so the later reads need no quorum
- * there (docs/internals/decisions/0044-fewest-round-trips.md).
+ * there (docs/internals/decisions/fewest-round-trips.md).
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../common/bounds.js';

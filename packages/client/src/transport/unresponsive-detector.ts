@@ -1,6 +1,6 @@
 /**
- * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains what happens
- * then.
+ * Distinguishes an unresponsive member from a slow request, by sending a ping.
+ * docs/internals/decisions/leaving-a-silent-member.md explains what happens then.
  *
  * Time is counted in ticks of the connection's timer, so a pause of this process counts as one tick (see timers.ts).
  *

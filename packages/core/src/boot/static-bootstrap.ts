@@ -15,8 +15,8 @@
  *
  * Waiting for a majority costs nothing, because electing a leader needs a majority anyway.
  *
- * A member that lost its data directory may still pass these checks (docs/internals/decisions/0010-static-founding.md
- * describes the risk):
+ * A member that lost its data directory may still pass these checks
+ * (docs/internals/decisions/bootstrapping-from-a-list.md describes the risk):
  * - The member stops later, when the log shows that its id belongs to another data directory.
  * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a
  *   member of the old cluster connects to it (stop-conditions.ts).

@@ -7,7 +7,7 @@
  * therefore keeps all later tables and their values alive until a full collection.
  *
  * Measured with a Map at 20,000 puts/s, each young-generation collection copied about 3 MB of finished requests
- * (docs/internals/decisions/0011-garbage-collector.md).
+ * (docs/internals/decisions/garbage-collector.md).
  */
 import { assertionFailed } from '@quorate/common/assert';
 

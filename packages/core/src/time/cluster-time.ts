@@ -1,6 +1,6 @@
 /**
  * This member's estimate of cluster time, the clock used for lease expiry
- * (docs/internals/decisions/0009-cluster-time.md).
+ * (docs/internals/decisions/cluster-time.md).
  *
  * The leader stamps some commands with the cluster time. The state machine's time advances only when it applies a
  * stamped command. Between two stamps, every member extrapolates the state machine's time with its own monotonic clock:

@@ -1,6 +1,6 @@
 /**
  * Measures outages by the wall clock, so that the TTLs of keys keep running while cluster time is stopped
- * (docs/internals/decisions/0009-cluster-time.md).
+ * (docs/internals/decisions/cluster-time.md).
  *
  * The epoch is the wall-clock time minus the cluster time. It stays constant while a leader runs, and grows by the
  * length of each outage. A leader records its epoch in a DateMark before it stamps anything that concerns a key with a

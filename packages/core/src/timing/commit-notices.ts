@@ -3,7 +3,7 @@
  *
  * Under load, the leader delays a notice briefly, because its next append would carry the commit index anyway. A
  * follower then handles one message per replication round instead of two
- * (docs/internals/decisions/0012-commit-notices.md). The delay only affects watchers and serializable reads at the
+ * (docs/internals/decisions/commit-notices.md). The delay only affects watchers and serializable reads at the
  * follower. Before the leader responds to a follower's read index request or forwarded request, it sends that
  * follower's pending notice.
  *

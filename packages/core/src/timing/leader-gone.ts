@@ -1,6 +1,6 @@
 /**
  * Starts an election before the timeout if the peer whose process seems gone is the leader
- * (docs/internals/decisions/0039-election-at-once.md).
+ * (docs/internals/decisions/election-at-once.md).
  */
 
 import type { Tracer } from '@quorate/io';

@@ -86,7 +86,7 @@ function writeZeros(fd: number, offset: number, end: number, pieceBytes: number,
 
 /**
  * Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to
- * (docs/internals/decisions/0004).
+ * (docs/internals/decisions/one-request-at-a-time.md).
  */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {

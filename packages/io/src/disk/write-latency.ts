@@ -1,6 +1,6 @@
 /**
  * Tracks the exponentially weighted average duration of writes, to decide whether the main thread may block on the disk
- * (docs/internals/decisions/0004).
+ * (docs/internals/decisions/one-request-at-a-time.md).
  *
  * A failing disk usually becomes slow before it hangs. The rising average then moves writes off the main thread, before
  * a hang can block that thread.

@@ -4,7 +4,7 @@
  *
  * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes
  * each, and would make the garbage collector copy more and run more often
- * (docs/internals/decisions/0011-garbage-collector.md).
+ * (docs/internals/decisions/garbage-collector.md).
  *
  * Small data is therefore copied into slabs, and readers get new Entry objects with their own copies. This class never
  * exposes a view of a slab, so it knows when a slab can be reused.

@@ -1,6 +1,6 @@
 /**
  * Accounts for and limits the memory, requests and connections that clients use, over all protocols
- * (docs/internals/decisions/0038).
+ * (docs/internals/decisions/one-budget.md).
  */
 import { machineMemory } from '@quorate/replica/starting';
 import { ConnectionSlot, type OverflowQueue } from './connection-slot.js';

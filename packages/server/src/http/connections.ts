@@ -1,7 +1,7 @@
 /**
  * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for
  * simple requests (plain-connection.ts), and falls back to node:http at the first request that this parser cannot
- * handle. See docs/internals/decisions/0004.
+ * handle. See docs/internals/decisions/one-request-at-a-time.md.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

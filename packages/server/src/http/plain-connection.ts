@@ -1,6 +1,6 @@
 /**
  * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU
- * (docs/internals/decisions/0004).
+ * (docs/internals/decisions/one-request-at-a-time.md).
  *
  * At the first request that is not simple, node:http permanently takes over the connection and its unprocessed bytes.
  */

@@ -4,7 +4,7 @@
  * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per
  * event loop iteration. With a single client, these functions take a long time to run often enough for V8 to optimize
  * them. During that warm-up, the compiler competes with requests for CPU. See
- * docs/internals/decisions/0011-garbage-collector.md.
+ * docs/internals/decisions/garbage-collector.md.
  *
  * These alternatives were measured on 2 cores and rejected:
  * - Optimizing after 2 KiB of bytecode instead of 8: faster puts, but 10% slower reads, because V8 also compiles

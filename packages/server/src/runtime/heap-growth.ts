@@ -4,7 +4,7 @@
  * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because
  * values, versions and the log are stored off-heap. A few megabytes of writes then trigger a useless full collection.
  * This happens several times a second and delays requests. So this module lets a small heap grow by GROWTH_BYTES
- * between collections. Large heaps keep V8's default. See docs/internals/decisions/0011-garbage-collector.md.
+ * between collections. Large heaps keep V8's default. See docs/internals/decisions/garbage-collector.md.
  *
  * These alternatives were measured on 2 cores and rejected:
  * - A young generation of 4 MiB, an initial one of 16 MiB, or single-threaded collection: no gain for puts or startup

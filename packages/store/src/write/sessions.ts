@@ -1,6 +1,6 @@
 /**
  * Client sessions: the sequence numbers and results of recent writes, so that a retried write is applied only once
- * (docs/internals/decisions/0041-client-sessions.md).
+ * (docs/internals/decisions/client-sessions.md).
  *
  * In a snapshot, numbers are varints and every list begins with its length:
  *

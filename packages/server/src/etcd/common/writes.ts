@@ -1,4 +1,4 @@
-/** Executes the write of a call that may have a request id (docs/internals/decisions/0041-client-sessions.md). */
+/** Executes the write of a call that may have a request id (docs/internals/decisions/client-sessions.md). */
 
 import type { LongListener } from '@quorate/core';
 import { GRPC_CODES } from '@quorate/proto';

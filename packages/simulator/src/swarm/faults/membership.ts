@@ -213,7 +213,8 @@ export class MembershipFaults {
 
   /**
    * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a
-   * restarted peer cannot tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
+   * restarted peer cannot tell whether the member lost its disk or has never run
+   * (docs/internals/decisions/bootstrapping-from-a-list.md).
    */
   #isFirstStartPersisted({ memberId }: SimulatedMember, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
