@@ -18,7 +18,7 @@ const pages = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
-  'api-report/README.md',
+  'tools/api-report/README.md',
   'bench/README.md',
   'tools/README.md',
   ...manual,

@@ -1,6 +1,6 @@
 /**
- * Generates the references in docs/ and the report of the public API in api-report/. `make reference` writes them. With
- * `--check`, this program writes nothing, and fails if a file is out of date.
+ * Generates the references in docs/ and the report of the public API in tools/api-report/. `make reference` writes
+ * them. With `--check`, this program writes nothing, and fails if a file is out of date.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -40,12 +40,12 @@ const files = new Map([
   ...fillBlocks(new Map(filesOf('docs', '.md').map((page) => [page, textOf(page)])), blocks),
   [LIMITS_PAGE, fillLimits(textOf(LIMITS_PAGE))],
   ['docs/reference/openapi.json', openApiDocument()],
-  ...entries.map((entry) => [`api-report/${entry.name}.txt`, exportsReport(entry)] as const),
-  ['api-report/unexported.txt', unexportedReport(entries)],
-  ['api-report/flags.txt', flagsReport(commands)],
-  ['api-report/variables.txt', variablesReport()],
-  ['api-report/routes.txt', routesReport()],
-  ['api-report/metrics.txt', metricsReport()],
+  ...entries.map((entry) => [`tools/api-report/${entry.name}.txt`, exportsReport(entry)] as const),
+  ['tools/api-report/unexported.txt', unexportedReport(entries)],
+  ['tools/api-report/flags.txt', flagsReport(commands)],
+  ['tools/api-report/variables.txt', variablesReport()],
+  ['tools/api-report/routes.txt', routesReport()],
+  ['tools/api-report/metrics.txt', metricsReport()],
 ]);
 for (const [file, text] of files) {
   if (textOf(file) === text) continue;

@@ -1,7 +1,7 @@
 /**
  * Every route of the HTTP API, apart from etcd's API under /v3/. api.ts finds routes in this table, and does not
- * compile unless it handles each. Only /key has a fast path that skips the lookup. api-report/routes.txt is generated
- * from the table.
+ * compile unless it handles each. Only /key has a fast path that skips the lookup. tools/api-report/routes.txt is
+ * generated from the table.
  */
 export const ROUTES = [
   ['POST', '/key', 'has a body'],

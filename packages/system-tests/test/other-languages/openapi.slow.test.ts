@@ -128,7 +128,7 @@ describe('the OpenAPI description', { skip: skipWithout('python3') }, () => {
   });
 
   it('lists exactly the routes that the server has, excluding those under /v3/', () => {
-    const served = readFileSync(path.join(ROOT, 'api-report/routes.txt'), 'utf8').match(/^.+(?=: HTTP API)/gm);
+    const served = readFileSync(path.join(ROOT, 'tools/api-report/routes.txt'), 'utf8').match(/^.+(?=: HTTP API)/gm);
     assert.deepEqual([...OPERATIONS.keys()].filter((route) => !route.includes('/v3/')).toSorted(), served?.toSorted());
   });
 

@@ -1,6 +1,6 @@
 /**
  * Checks that the bundles and a running cluster have the exports, routes and metrics of the API report. `make check`
- * makes sure that the report in api-report/ matches the code.
+ * makes sure that the report in tools/api-report/ matches the code.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { ProcessCluster } from '@quorate/testkit';
 import { serveCommand } from '../processes/support.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
-const REPORT = new URL('api-report/', ROOT);
+const REPORT = new URL('tools/api-report/', ROOT);
 const BUNDLES = new URL('packages/server/dist/programs/', ROOT);
 /** The report's files that describe no entry point. */
 const OTHER_FILES: readonly string[] = ['flags.txt', 'metrics.txt', 'routes.txt', 'unexported.txt', 'variables.txt'];
