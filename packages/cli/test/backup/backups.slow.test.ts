@@ -1,5 +1,5 @@
 /**
- * Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has
+ * Tests which member a backup comes from, and the advice for a lost majority. recovery/lost-majority.slow.test.ts has
  * real members.
  */
 import assert from 'node:assert/strict';

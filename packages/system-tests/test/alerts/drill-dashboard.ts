@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import type { ExampleCluster } from '../processes/example-cluster.js';
+import type { ExampleCluster } from '../common/example-cluster.js';
 import { connectTo, crash } from './drill-failures.js';
 import type { Query } from './prometheus.js';
 import { DASHBOARD_QUERIES, PANELS, selectorsOf } from './shipped.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { connect } from '@quorate/client';
-import type { ExampleCluster, Page } from '../processes/example-cluster.js';
+import type { ExampleCluster, Page } from '../common/example-cluster.js';
 
 export interface Failure {
   readonly name: string;

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
-import { ExampleCluster, MAY_MOUNT, Page } from '../processes/example-cluster.js';
+import { ExampleCluster, MAY_MOUNT, Page } from '../common/example-cluster.js';
 import { checkValues, showDashboard } from './drill-dashboard.js';
 import { FAILURES, type Failure } from './drill-failures.js';
 import { type Alert, type Pager, startPager } from './pager.js';

@@ -9,9 +9,9 @@ import { test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { parseAllDocuments } from 'yaml';
+import { ExampleCluster } from '../common/example-cluster.js';
 import { Release, VALUES } from '../deploy/release.js';
 import { CHART, ROOT, Tool } from '../deploy/tools.js';
-import { ExampleCluster } from '../processes/example-cluster.js';
 import { startPrometheus } from './prometheus.js';
 
 const skip =

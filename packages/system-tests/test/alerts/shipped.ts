@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse, stringify } from 'yaml';
+import { Page } from '../common/example-cluster.js';
 import { CHART, Tool } from '../deploy/tools.js';
-import { Page } from '../processes/example-cluster.js';
 
 const FILES = path.join(CHART, 'files');
 export const RULES: string = readFileSync(path.join(FILES, 'alerts.yaml'), 'utf8');

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { optionalTool } from '@quorate/testkit/common/tools';
 import { startS3Server } from '@quorate/testkit/servers/s3';
-import { startCluster } from '../processes/support.js';
+import { startCluster } from '../common/support.js';
 import { goTo, press, sees } from './actions.js';
 import { backupSettings } from './backup-settings.js';
 import { type Page, screenshot, tabTest } from './harness.js';

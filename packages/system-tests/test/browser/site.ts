@@ -8,7 +8,7 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import { type ClientStore, connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, STEADY_ENV, TestCa, waitUntil } from '@quorate/testkit';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 
 /** `secure` has TLS and users. */
 export type Mode = 'plain' | 'secure';

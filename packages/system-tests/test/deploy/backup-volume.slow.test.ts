@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster } from '@quorate/testkit';
-import { expectStatus, startCluster } from '../processes/support.js';
+import { expectStatus, startCluster } from '../common/support.js';
 import { Network, Place } from './places.js';
 import { CHART } from './tools.js';
 

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
-import { CHART_README } from '../processes/example-cluster.js';
+import { CHART_README } from '../common/example-cluster.js';
 import { ControlPlane } from './control-plane.js';
 import { Namespace } from './namespace.js';
 import { CHART } from './tools.js';

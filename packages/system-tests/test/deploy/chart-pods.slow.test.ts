@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { STEADY_ELECTION_MS, shortLived } from '@quorate/testkit';
-import { expectStatus } from '../processes/support.js';
+import { expectStatus } from '../common/support.js';
 import { callerWith, MODES } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';

@@ -1,7 +1,7 @@
 /** Scales and kills the chart's pods while clients write. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { membersOf, underLoad, writesGoOn } from '../processes/support.js';
+import { membersOf, underLoad, writesGoOn } from '../common/support.js';
 import { type Caller, callerWith } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';

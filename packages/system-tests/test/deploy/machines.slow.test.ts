@@ -11,7 +11,7 @@ import { type TestContext, test } from 'node:test';
 import { parseEnv } from 'node:util';
 import { ProcessCluster, STEADY_ENV, shortLived } from '@quorate/testkit';
 import { parse } from 'yaml';
-import { expectStatus, shortLivedCommand } from '../processes/support.js';
+import { expectStatus, shortLivedCommand } from '../common/support.js';
 import { type Caller, callerWith, keepsOut, MODES } from './callers.js';
 import { type Env, Network, ON_LINUX, Place } from './places.js';
 import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';

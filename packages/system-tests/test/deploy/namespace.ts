@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
+import { Page } from '../common/example-cluster.js';
 import { mayDestroy } from '../pasted/blocks.js';
-import { Page } from '../processes/example-cluster.js';
 import type { ControlPlane } from './control-plane.js';
 import { CHART } from './tools.js';
 

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { httpCall, ProcessCluster, type ProcessMember } from '@quorate/testkit';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 import { type Caller, type Credentials, callerWith } from './callers.js';
 import { type Env, Network, Place, replaceFile } from './places.js';
 import { type Container, NAMESPACE, type PodSpec, type Release, type Volume } from './release.js';

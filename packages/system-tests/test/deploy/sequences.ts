@@ -7,7 +7,7 @@
  * acknowledged writes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { underLoad } from '../processes/support.js';
+import { underLoad } from '../common/support.js';
 import type { Pods } from './pods.js';
 
 const SIZES: readonly number[] = [3, 4, 5];

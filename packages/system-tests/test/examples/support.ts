@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { startCluster } from '../processes/support.js';
+import { startCluster } from '../common/support.js';
 
 export const SEED = Number(process.env['TEST_SEED'] ?? 1);
 export const MINUTE_MS = 60_000;

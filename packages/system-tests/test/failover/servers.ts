@@ -7,7 +7,7 @@ import type { MemberStatus } from '@quorate/replica';
 import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { sendRequest } from '@quorate/testkit/processes/http-call';
 import { VERSIONS } from '@quorate/transport/wire';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 import { type Front, isHealthy, startBalancer, startChangingName, startHaproxy } from './fronts.js';
 import { FAULTY_NETWORK, order, orderNetwork, type Scene, type Stage } from './scene.js';
 

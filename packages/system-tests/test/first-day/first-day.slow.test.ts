@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { Page } from '../processes/example-cluster.js';
+import { Page } from '../common/example-cluster.js';
 import { Machines, type Started, WITHOUT_MACHINES } from './machines.js';
 import { MISTAKES } from './mistakes.js';
 

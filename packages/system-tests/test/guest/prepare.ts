@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { Page } from '../common/example-cluster.js';
 import { DEPLOY, ROOT } from '../deploy/tools.js';
-import { Page } from '../processes/example-cluster.js';
 import { SCRIPTS } from './steps.js';
 
 const INSTALL =

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
+import { Page } from '../common/example-cluster.js';
 import { ROOT } from '../deploy/tools.js';
-import { Page } from '../processes/example-cluster.js';
 import { GUEST, KUBELET, stepsOf } from './steps.js';
 
 function find(file: string, pattern: RegExp): string {

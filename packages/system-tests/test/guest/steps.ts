@@ -6,8 +6,8 @@
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { Page } from '../common/example-cluster.js';
 import { ROOT } from '../deploy/tools.js';
-import { Page } from '../processes/example-cluster.js';
 
 export const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'guest');
 

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import { Page } from '../processes/example-cluster.js';
+import { Page } from '../common/example-cluster.js';
 import { ControlPlaneNode, KUBERNETES, SLOW_STEP_MS } from './control-plane.js';
 
 const PKI = '/etc/kubernetes/pki';

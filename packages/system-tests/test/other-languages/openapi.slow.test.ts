@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { freePorts, ProcessCluster, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 import { install, python, ROOT, SOURCES } from './python.js';
 import { FILE, OPERATIONS, Recorder } from './recorder.js';
 

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { type ClientStore, connect } from '@quorate/client';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 import { install, python, ROOT, SOURCES } from './python.js';
 
 const PAGE = readFileSync(path.join(ROOT, 'docs/guide/other-languages.md'), 'utf8');

@@ -9,7 +9,7 @@ import { after, before, test } from 'node:test';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { freePorts, ProcessCluster, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import { serveCommand } from '../processes/support.js';
+import { serveCommand } from '../common/support.js';
 import { installApplication, run } from './application.js';
 
 let cluster: ProcessCluster;

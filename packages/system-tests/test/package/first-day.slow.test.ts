@@ -11,7 +11,7 @@ import type { connect } from '@quorate/client';
 import type { open } from '@quorate/library/sharing/open';
 import { freePorts, ProcessCluster, waitUntil } from '@quorate/testkit';
 import { WITHOUT_LITERAL_PERCENT, WITHOUT_SHELL, WITHOUT_TREE_KILL } from '@quorate/testkit/common/capabilities';
-import { NodeProcess } from '../processes/node-process.js';
+import { NodeProcess } from '../common/node-process.js';
 import { installApplication } from './application.js';
 
 const PACK = fileURLToPath(new URL('../../../../../tools/dist/pack.js', import.meta.url));

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { ProcessCluster } from '@quorate/testkit';
-import { serveCommand } from '../processes/support.js';
+import { serveCommand } from '../common/support.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const REPORT = new URL('tools/api-report/', ROOT);

@@ -10,7 +10,7 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '@quorate/testkit';
 import { previousRelease, unpack } from '@quorate/testkit/releases/frozen';
-import { NodeProcess } from '../processes/node-process.js';
+import { NodeProcess } from '../common/node-process.js';
 
 // The old release finds its dependencies within the checkout. A link to them would not do, because Wine cannot make
 // one.

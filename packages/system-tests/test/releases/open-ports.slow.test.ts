@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { after, it, type TestContext } from 'node:test';
 import { SHORT_LIVED_NODE, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { previousRelease } from '@quorate/testkit/releases/frozen';
+import { Programs, type Release } from '../common/programs.js';
 import { Machines, type Started, WITHOUT_MACHINES } from '../first-day/machines.js';
-import { Programs, type Release } from '../processes/programs.js';
 
 const NAMES = ['node1', 'node2', 'node3'];
 const ADDRESSES = ['10.0.0.1:2379', '10.0.0.2:2379', '10.0.0.3:2379'];

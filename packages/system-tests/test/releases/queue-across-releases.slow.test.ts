@@ -5,7 +5,7 @@ import { connect, op } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
 import { previousRelease } from '@quorate/testkit/releases/frozen';
-import { Programs } from '../processes/programs.js';
+import { Programs } from '../common/programs.js';
 
 const PREVIOUS = previousRelease();
 

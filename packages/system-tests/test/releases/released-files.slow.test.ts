@@ -16,7 +16,7 @@ import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/re
 import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { VERSIONS } from '@quorate/transport/wire';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 
 const KINDS = ['plain', 'encrypted'] as const;
 const PREFIXES = ['app/snapshot/', 'app/log/'];

@@ -14,7 +14,7 @@ import { unpack } from '@quorate/testkit/releases/frozen';
 import { momentOf, ROOT_USER, type StateAtRevision } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { VERSIONS } from '@quorate/transport/wire';
-import { shortLivedCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../common/support.js';
 
 /** The file `expected.json` beside the members' directories. */
 interface StoppedCluster {

@@ -12,7 +12,7 @@
  */
 import { parseArgs } from 'node:util';
 import { ProcessCluster, type ProcessMember, Workload } from '@quorate/testkit';
-import { judge, serveCommand } from '../processes/support.js';
+import { judge, serveCommand } from '../common/support.js';
 
 /** Number of acknowledged writes to wait for, both before and after killing a member. */
 const WRITES = 40;

@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util';
 import type { connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { openShop } from '@quorate/testkit/common/shop';
-import { serveCommand } from '../processes/support.js';
+import { serveCommand } from '../common/support.js';
 
 /** The bundle that users install. */
 const CLIENT = new URL('../../../../server/dist/programs/client.js', import.meta.url);

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@quorate/client';
-import { startCluster } from '../processes/support.js';
+import { startCluster } from '../common/support.js';
 import { Deployment, PRODUCTS, ready, TIMEOUT_MS } from './deployment.js';
 import { Session, shopping } from './shoppers.js';
 

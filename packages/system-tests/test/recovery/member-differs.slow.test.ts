@@ -1,0 +1,83 @@
+/** Runs the commands of docs/operating/emergencies/member-differs.md against the example cluster with TLS and users. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { SHORT_LIVED_NODE } from '@quorate/testkit';
+import { ExampleCluster, NAMES, Page, WITH_SHELL } from '../common/example-cluster.js';
+
+const PROGRAM = [...SHORT_LIVED_NODE, fileURLToPath(new URL('flipping-quorate.js', import.meta.url))];
+const VALUE = 'value';
+
+test('the runbook for a diverged member can be followed using only the quorate CLI', WITH_SHELL, async (t) => {
+  const cluster = await ExampleCluster.create(t, PROGRAM);
+  const page = new Page('emergencies/member-differs');
+  // A check that finds a difference fails, and so does `diff`.
+  const alarmStep = (step: number): Promise<string> =>
+    cluster.paste(page.commands('The alarm CORRUPT', step), { mayFail: [3, 4, 5].includes(step) });
+  const afterRepair = (step: number): Promise<string> => cluster.paste(page.commands('After a repair', step));
+  const checkSays = (at: number, text: string): Promise<unknown> =>
+    cluster.until(text, async () => {
+      const { out, err } = await cluster.ask(at, 'check');
+      return (out + err).includes(text);
+    });
+  const areSound = async (): Promise<void> => {
+    await checkSays(2, 'all 3 members are equal');
+    await cluster.untilWhole();
+    for (const at of NAMES.keys()) assert.equal((await cluster.ask(at, 'get', 'flipped')).out.trim(), VALUE);
+  };
+  const raiseAlarm = async (): Promise<void> => {
+    await areSound();
+    for (const name of ['node1', 'node2']) {
+      const flips = (): number => cluster.logOf(name).split('a bit has flipped').length;
+      const before = flips();
+      await cluster.run(`kill -USR2 $(cat ${name}.pid)`);
+      await cluster.until(`${name} is damaged`, () => flips() > before);
+    }
+    await checkSays(2, 'the CORRUPT alarm is active');
+  };
+
+  await cluster.run('export QUORATE_CHECK_INTERVAL=0');
+  await cluster.start();
+  await cluster.until('a write', async () => (await cluster.ask(2, 'put', 'flipped', VALUE)).code === 0);
+
+  await t.test('a diverged member is repaired once the other two members agree on the data', async () => {
+    await raiseAlarm();
+    assert.equal((await alarmStep(1)).match(/^saved /gm)?.length, 3);
+    await alarmStep(2);
+    await checkSays(1, 'node1 has data that differs');
+    assert.match(await alarmStep(3), /node1 has data that differs from the majority's/);
+    assert.match(await alarmStep(4), /^cleared the CORRUPT alarm/);
+    await areSound();
+    assert.match(await afterRepair(1), /all 3 members are equal/);
+    assert.match(await afterRepair(2), /differs from that of the majority/);
+    assert.equal(await afterRepair(4), '');
+  });
+
+  await t.test(
+    'the cluster can be rebuilt from the intact member when all three members have different data',
+    async () => {
+      await raiseAlarm();
+      assert.match(await alarmStep(3), /no majority agrees/);
+      assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
+      await alarmStep(6);
+      assert.equal((await alarmStep(7)).match(/^renamed /gm)?.length, 2);
+      await alarmStep(8);
+      await checkSays(2, 'has one member');
+      await alarmStep(9);
+      await areSound();
+      assert.equal((await cluster.ask(0, 'put', 'after', 'all')).code, 0);
+    },
+  );
+
+  await t.test("a member's former state can be compared with the cluster", async () => {
+    // A former state has the format of the snapshot in a data directory.
+    await cluster.run(`quorate snapshot save former.db && quorate snapshot restore former.db --data-dir former &&
+      cp former/snapshots/*.snap node1/former-state.db && quorate put after changed`);
+    const output = await cluster.paste(page.commands('A snapshot contradicts a member', 1), { mayFail: true });
+    assert.deepEqual(output.match(/^[<>] .*/gm), [
+      '< {"key":"after","value":"all"}',
+      '> {"key":"after","value":"changed"}',
+    ]);
+  });
+  assert.deepEqual(page.untried, []);
+});
