@@ -2,6 +2,7 @@
  * The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They are JavaScript,
  * because they run before anything is installed.
  */
+import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { bundle, keepForMembers } from './bundles.mjs';
 import { checkTypes, compile, generate, runnable, TSC } from './compile.mjs';
@@ -111,11 +112,13 @@ const TASKS = {
 };
 
 // The bundler needs these versions.
+const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
-  console.error(
-    `Building Quorate requires Node.js 20.x (20.19 or later), or 22.12 or later; this is ${process.version}`,
-  );
+const isSupported = [...engines.node.matchAll(/(\^|>=)(\d+)\.(\d+)/g)].some(([, kind, first, second]) =>
+  major === Number(first) ? minor >= Number(second) : kind === '>=' && major > Number(first),
+);
+if (!isSupported) {
+  console.error(`Building Quorate requires Node.js ${engines.node}; this is ${process.version}`);
   process.exit(1);
 }
 

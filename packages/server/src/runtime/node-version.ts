@@ -1,6 +1,6 @@
 /** Checks the Node.js version. This file has no imports, so that it still loads on unsupported versions. */
 
-/** Supported Node.js versions as a semver range. Must match `engines` in every package.json. */
+/** Supported Node.js versions as a semver range. A test compares it with `engines` in the root's package.json. */
 export const NODE_VERSIONS = '^20.19 || >=22.12';
 
 /** Returns an error message, or undefined if the version is supported. */

@@ -1,11 +1,10 @@
-/** Tests that the executables accept exactly the Node.js versions that the packages declare. */
+/** Tests that the executables accept exactly the Node.js versions that the package declares. */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { WORKSPACES } from '@quorate/testkit';
 import { NODE_VERSIONS, serverProblem, versionProblem } from '../../src/runtime/node-version.js';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
@@ -27,11 +26,6 @@ test('the server refuses to run on Bun', () => {
   );
 });
 
-test('every package declares the supported Node.js versions', () => {
-  for (const folder of ['.', ...WORKSPACES]) {
-    const { engines } = JSON.parse(readFileSync(path.join(ROOT, folder, 'package.json'), 'utf8')) as {
-      readonly engines?: { readonly node?: string };
-    };
-    assert.equal(engines?.node, NODE_VERSIONS, folder);
-  }
+test('the package declares the same versions', () => {
+  assert.equal(JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')).engines.node, NODE_VERSIONS);
 });
