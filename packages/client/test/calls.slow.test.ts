@@ -79,7 +79,7 @@ test('requests that depend on an expired lease are canceled, and the connection 
   t.mock.method(performance, 'now', () => now() + 1_000);
   await Promise.all(others);
   for (const { outcome } of await Promise.all(refused)) assert.equal(outcome, 'rejected');
-  // The first put may try a ticket, which this server refuses. That put is then sent again, behind the last.
+  // The first put may try a request id, which this server refuses. That put is then sent again, behind the last.
   assert.deepEqual(values.toSorted(), ['after', 'before']);
   assert.equal(Buffer.concat(link.kept).toString('latin1').split('PRI * HTTP/2.0').length - 1, 1);
 });

@@ -12,7 +12,7 @@ import { fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 import { frame, scene, success, u32 } from './frame-server.js';
 import { Relay } from './relay.js';
 import { type Kind, skipOf, startServers } from './servers.js';
-import { withoutTickets } from './without-tickets.js';
+import { withoutRequestIds } from './without-request-ids.js';
 
 const { Put } = SERVICES['etcdserverpb.KV'];
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
@@ -145,8 +145,8 @@ describe('call retries', () => {
   test('a connection is closed if pings go unanswered', async (t) => {
     const members = await startServers('quorate');
     const waiting = new Client({ endpoints: members.endpoints, keepAliveMs: 50, keepAliveTimeoutMs: 200 });
-    // A write with a ticket would be repeated until its deadline.
-    withoutTickets(t, waiting);
+    // A write with a request id would be repeated until its deadline.
+    withoutRequestIds(t, waiting);
     await waiting.kv.get('a');
     members.member(0).pause();
     try {
@@ -267,7 +267,7 @@ test('a write whose response is lost is never retried on etcd', { skip: skipOf('
   const servers = await EtcdServers.start({ command: ['etcd'] });
   t.after(() => servers.stop());
   const relay = await Relay.to(t, servers.member(0).address);
-  // connect() asks whether the cluster takes tickets, and a Client finds out with its first write.
+  // connect() asks whether the cluster takes request ids, and a Client finds out with its first write.
   const clients = [await connect(relay.endpoint), new Client({ endpoints: [relay.endpoint] })];
   t.after(() => Promise.all(clients.map((client) => client.close())));
   for (const [at, { kv }] of clients.entries()) {

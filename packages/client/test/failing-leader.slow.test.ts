@@ -30,7 +30,7 @@ async function servedAfter(
       else if (id === LEADER && isFailing) fail(stream, () => (leader = 0n));
       else succeed(stream, frameOf(PutResponse, { header, prevKv: {} }));
     };
-    const server = await fakeServer((stream, path) => void serve(stream.resume(), path), { takesTickets: true });
+    const server = await fakeServer((stream, path) => void serve(stream.resume(), path), { takesRequestIds: true });
     t.after(server.stop);
     return server.endpoint;
   };
@@ -87,7 +87,7 @@ test('a client logs in again at its preferred endpoint when the leader rejects t
       }
     };
     const server = await fakeServer((stream, path, headers) => void serve(stream.resume(), path, headers['token']), {
-      takesTickets: true,
+      takesRequestIds: true,
     });
     t.after(server.stop);
     return server.endpoint;

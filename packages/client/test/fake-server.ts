@@ -11,11 +11,11 @@ export interface FakeServer {
 
 /**
  * A server that passes every stream to `onStream`. Like etcd, it first refuses an encoding that it does not know, such
- * as a ticket's.
+ * as a request id's.
  */
 export async function fakeServer(
   onStream: (stream: ServerHttp2Stream, path: string, headers: IncomingHttpHeaders) => void,
-  options: ServerOptions & { readonly takesTickets?: boolean } = {},
+  options: ServerOptions & { readonly takesRequestIds?: boolean } = {},
 ): Promise<FakeServer> {
   const server = createServer(options);
   const sockets = new Set<Socket>();
@@ -23,7 +23,7 @@ export async function fakeServer(
   server.on('sessionError', () => undefined);
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    if (headers['grpc-encoding'] === undefined || options.takesTickets) {
+    if (headers['grpc-encoding'] === undefined || options.takesRequestIds) {
       onStream(stream, headers[':path'] ?? '', headers);
     } else refuse(stream.resume(), GRPC_CODES.UNIMPLEMENTED, 'grpc: Decompressor is not installed');
   });

@@ -17,7 +17,7 @@ import {
 } from '@quorate/grpc/wire';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions } from '../src/index.js';
-import { withoutTickets } from './without-tickets.js';
+import { withoutRequestIds } from './without-request-ids.js';
 
 export interface Frame {
   readonly type: number;
@@ -144,7 +144,7 @@ export async function scene(t: TestContext, options: SceneOptions = {}): Promise
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const endpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const client = new Client({ endpoints: [endpoint], backoffMs: 1, ...clientOptions });
-  withoutTickets(t, client);
+  withoutRequestIds(t, client);
   t.after(async () => {
     await client.close();
     for (const { socket } of peers) socket.destroy();

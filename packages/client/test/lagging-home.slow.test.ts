@@ -33,7 +33,7 @@ class Members {
           // The home is far away, so that a busy machine cannot make the leader look farther.
           stream.on('end', () => setTimeout(respond, id === HOME ? 30 : 0));
         },
-        { takesTickets: true },
+        { takesRequestIds: true },
       );
       t.after(server.stop);
       this.endpoints.push(server.endpoint);

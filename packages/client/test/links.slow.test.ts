@@ -14,7 +14,7 @@ import { Client, type ClientError } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
-import { withoutTickets } from './without-tickets.js';
+import { withoutRequestIds } from './without-request-ids.js';
 
 /**
  * Blocks this process for at least `durationMs`, and then up to a minute until the condition is true. Returns the
@@ -94,7 +94,7 @@ describe('connections', () => {
       keepAliveMs: 50,
       keepAliveTimeoutMs: 50,
     });
-    withoutTickets(t, client);
+    withoutRequestIds(t, client);
     const first = client.kv.get('a');
     busy(200);
     t.mock.timers.tick(intervalMs);
@@ -137,7 +137,7 @@ describe('connections', () => {
     const server = await fakeServer((stream, path) => isProbe(path) || sessions.add(stream.session));
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 50, keepAliveTimeoutMs: 100 });
-    withoutTickets(t, client);
+    withoutRequestIds(t, client);
     const first = failure(client.kv.put('a', '1'));
     await waitUntil(() => sessions.size === 1, 'the first call is there');
     for (const session of sessions) session?.goaway();

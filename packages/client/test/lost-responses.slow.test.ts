@@ -11,7 +11,7 @@ import { wireOf } from '../src/client.js';
 import { Client, type ClientOptions, type ClientStore, connect, op, when } from '../src/index.js';
 import { Relay } from './relay.js';
 import { type Servers, startServers } from './servers.js';
-import { withoutTickets } from './without-tickets.js';
+import { withoutRequestIds } from './without-request-ids.js';
 
 const DAY_MS = 86_400_000;
 const UNKNOWN = { kind: 'outcome-unknown', outcome: 'unknown' };
@@ -26,19 +26,19 @@ async function relayed(t: TestContext, { endpoints: [target = ''] }: Servers, op
   return { relay, store, kv: store.kv };
 }
 
-/** A new cluster takes tickets only once its leader has raised the cluster version, a moment after it is healthy. */
-async function startWithTickets(flags: Record<string, string> = {}): Promise<Servers> {
+/** A new cluster takes request ids only once its leader has raised the cluster version, a moment after it is healthy. */
+async function startWithRequestIds(flags: Record<string, string> = {}): Promise<Servers> {
   const servers = await startServers('quorate', { flags });
   await waitUntil(async () => {
     const { client } = await connect(servers.endpoints);
     await client.close();
     return wireOf(client).calls.requestIds.isSupported;
-  }, 'the cluster takes tickets');
+  }, 'the cluster takes request ids');
   return servers;
 }
 
 async function sole(t: TestContext, flags: Record<string, string> = {}): Promise<[Servers, ClientStore]> {
-  const servers = await startWithTickets(flags);
+  const servers = await startWithRequestIds(flags);
   const direct = await connect(servers.endpoints);
   t.after(() => direct.close().then(() => servers.stop()));
   return [servers, direct];
@@ -57,7 +57,7 @@ describe('retries after a lost response', () => {
   const versionOf = async (key: string): Promise<number | undefined> => (await root.kv.get(key))?.version;
 
   before(async () => {
-    servers = await startWithTickets();
+    servers = await startWithRequestIds();
     root = await connect({ endpoints: servers.endpoints, auth: ROOT });
     // The member forgets this write's session when it enables authentication, and then refuses sessions that claim an
     // earlier start.
@@ -209,7 +209,7 @@ describe('retries after a lost response', () => {
   test('a write of the maximum request size can be retried', async (t) => {
     const plain = await connect({ endpoints: servers.endpoints, auth: APP });
     t.after(() => plain.close());
-    withoutTickets(t, plain.client);
+    withoutRequestIds(t, plain.client);
     // The user's name makes the command longer than the request, so the limit of the log decides.
     let fits = 1.5 * 2 ** 20;
     while (

@@ -7,7 +7,7 @@ import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Answer, answeringServer, type FakeServer, fakeServer } from './fake-server.js';
-import { withoutTickets } from './without-tickets.js';
+import { withoutRequestIds } from './without-request-ids.js';
 
 /** Starts a server that notes the methods of its requests. */
 function start(answer: Answer, methods: string[]): Promise<FakeServer> {
@@ -42,7 +42,7 @@ const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? lease
 describe('failover from an unresponsive member', { concurrency: true, timeout: 30_000 }, () => {
   test('reads and new writes fail over while an in-flight write keeps waiting', async (t) => {
     const { client, link, seen } = await pair(t, () => ({}));
-    withoutTickets(t, client);
+    withoutRequestIds(t, client);
     link.isSilent = true;
     const sent = client.kv.put('a', '1');
     const named = client.kv.get('a', { endpoint: link.endpoint });

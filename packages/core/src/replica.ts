@@ -167,7 +167,7 @@ export class Replica implements NetworkInput {
     this.#leaderless = new LeaderlessTimer(options);
     this.#idle = new IdleDetector(options);
     this.commitStall = new CommitStallDetector(this.#raft, options, io.trace);
-    const nameOf = (id: MemberId): string => this.#state.directory.get(id)?.name || memberIdText(id);
+    const nameOf = (id: MemberId): string => this.#state.memberList.get(id)?.name || memberIdText(id);
     this.stuckFollowers = new StuckFollowerDetector(this.#raft, options, io.trace, nameOf);
     this.#earlyCommands = new EarlyCommands(options.requestTimeoutTicks, {
       awaitsClusterVersion: (data) => this.#storeTasks.awaitsClusterVersion(data),
@@ -376,7 +376,7 @@ export class Replica implements NetworkInput {
     this.stuckFollowers.connectionFailed(peer);
     // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it
     // forwarded to the peer. Otherwise keep them pending: this member will ask the peer for their status.
-    if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
+    if (this.#state.memberList.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
 
@@ -398,7 +398,7 @@ export class Replica implements NetworkInput {
       ...startedMembersIn(this.#raft),
       ...this.directoryIds.marks.map(({ id }) => id),
     ];
-    return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
+    return peerViewOf(this.#options, this.#state.memberList, heardOf, about, this.reachedAt);
   }
 
   /** Current addresses of this member and its connected peers. */
@@ -469,7 +469,7 @@ export class Replica implements NetworkInput {
     this.window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
 
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
-    if (this.#raft.leader !== NO_MEMBER) this.#addressPublisher.tick(this.#state.directory);
+    if (this.#raft.leader !== NO_MEMBER) this.#addressPublisher.tick(this.#state.memberList);
     this.#snapshots.tick();
 
     this.#stopIfRemoved();
@@ -643,7 +643,7 @@ export class Replica implements NetworkInput {
 
   #updatePeers(): void {
     this.directoryIds.changed();
-    this.#peers.update(this.#state.directory, this.#state.config, this.#nowTick);
+    this.#peers.update(this.#state.memberList, this.#state.config, this.#nowTick);
   }
 
   // ---- stopping --------------------------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ export const duplicateFailure: Failure = failure(
 export const REMOVAL_ELECTION_TIMEOUTS = 60;
 
 type OwnIdentity = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
-type AppliedState = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
+type AppliedState = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'memberList'>;
 type RaftView = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
 /**
@@ -58,11 +58,11 @@ export function reasonToStop(
   met: Iterable<MemberId>,
   disputedBy?: MemberId,
 ): Failure | undefined {
-  const { directory } = state;
+  const { memberList } = state;
   // A removed leader keeps running until it has replicated its own removal.
-  if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removedFailure;
+  if (memberList.isRemoved(self.memberId) && raft.role !== 'leader') return removedFailure;
   const disputed = disputedBy === undefined ? undefined : directoryMismatchFailure(self, state, raft, disputedBy);
-  return disputed ?? reusedIdFailure(self, directory) ?? unknownPeerFailure(self.memberId, state, raft, met);
+  return disputed ?? reusedIdFailure(self, memberList) ?? unknownPeerFailure(self.memberId, state, raft, met);
 }
 
 /** Whether this member should stop, given that the peers in `reporters` say it was removed. */
@@ -88,10 +88,10 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
  */
 export function reusedIdFailure(
   { memberId, directoryOfGivenId }: OwnIdentity,
-  directory: MemberList,
+  memberList: MemberList,
 ): Failure | undefined {
   if (directoryOfGivenId === undefined) return undefined;
-  const taken = directory.get(memberId)?.instance ?? '';
+  const taken = memberList.get(memberId)?.instance ?? '';
   return taken === '' || taken === directoryOfGivenId ? undefined : alreadyBootstrapped(memberId);
 }
 
@@ -107,7 +107,7 @@ function directoryMismatchFailure(
   peer: MemberId,
 ): Failure | undefined {
   if (directoryOfGivenId === undefined || directoryOfGivenId.startsWith(RESTORED_PREFIX)) return undefined;
-  const isConfirmed = state.directory.get(memberId)?.instance === directoryOfGivenId;
+  const isConfirmed = state.memberList.get(memberId)?.instance === directoryOfGivenId;
   return isConfirmed ? unknownPeerFailure(memberId, state, raft, [peer]) : alreadyBootstrapped(memberId);
 }
 
@@ -123,9 +123,9 @@ function alreadyBootstrapped(memberId: MemberId): Failure {
 export function isUnknownPeer(
   id: MemberId,
   self: MemberId,
-  { config, directory }: Pick<AppliedState, 'config' | 'directory'>,
+  { config, memberList }: Pick<AppliedState, 'config' | 'memberList'>,
 ): boolean {
-  return isOnlyVoter(config, self) && !configMembers(config).includes(id) && !directory.isRemoved(id);
+  return isOnlyVoter(config, self) && !configMembers(config).includes(id) && !memberList.isRemoved(id);
 }
 
 /**
@@ -141,7 +141,7 @@ function unknownPeerFailure(
   met: Iterable<MemberId>,
 ): Failure | undefined {
   const { appliedIndex, appliedTerm } = state;
-  if (state.directory.wasForced) return undefined;
+  if (state.memberList.wasForced) return undefined;
   const isCertain = raft.role === 'leader' && appliedTerm === raft.term && raft.core.pendingConfigIndex <= appliedIndex;
   if (!isCertain) return undefined;
 

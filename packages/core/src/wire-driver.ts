@@ -48,7 +48,7 @@ export function wireDriver(
 /** Returns the options with which a network refuses peers. The network is created before its driver. */
 export function peerChecks(driver: () => Driver): { isRemoved(id: MemberId): boolean; history(): HistoryChecker } {
   return {
-    isRemoved: (id) => driver().replica.state.directory.isRemoved(id),
+    isRemoved: (id) => driver().replica.state.memberList.isRemoved(id),
     history: () => driver().replica.directoryIds,
   };
 }

@@ -81,7 +81,7 @@ export function makeLeadershipTransfer(parts: ReplicaComponents): {
   readonly departure: GracefulStop;
 } {
   const { options, io, raft, peers, outbox, state } = parts;
-  const differs = (member: MemberId): boolean => state().directory.differs(member);
+  const differs = (member: MemberId): boolean => state().memberList.differs(member);
 
   const priorities: Priorities = new Priorities(options, {
     raft,
@@ -156,8 +156,8 @@ export function makeRequestPath(parts: ReplicaComponents): RequestPath {
     neededRevisions: () => parts.watches.neededRevisions,
     administer: parts.administer,
     versionOf: (member) => peers.versionOf(member),
-    hasStarted: (member) => peers.handshaken.has(member) || provesStart(state().directory.get(member) ?? {}),
-    nameOf: (member) => state().directory.get(member)?.name ?? String(member),
+    hasStarted: (member) => peers.handshaken.has(member) || provesStart(state().memberList.get(member) ?? {}),
+    nameOf: (member) => state().memberList.get(member)?.name ?? String(member),
     requestTurn,
   });
 
@@ -184,7 +184,7 @@ export function makeRequestPath(parts: ReplicaComponents): RequestPath {
     platform: io.platform,
     electionTicks: options.electionTicks,
     refusal: parts.refusal,
-    isRemoved: (member) => state().directory.isRemoved(member),
+    isRemoved: (member) => state().memberList.isRemoved(member),
     appliedIndex: () => state().appliedIndex,
     nowTick: parts.nowTick,
     deadlineTick: parts.deadlineTick,

@@ -40,11 +40,11 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
     instance: id === 1 ? instance : '',
     promoteWhenCaughtUp: false,
   }));
-  const directory = new MemberList();
+  const memberList = new MemberList();
   const all = configOf(ids);
-  directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, all);
-  directory.applyConfigChange({ changes: [], transition: 'auto', context: new Uint8Array(0) }, config);
-  return { appliedIndex: 9, appliedTerm: 3, config, directory };
+  memberList.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, all);
+  memberList.applyConfigChange({ changes: [], transition: 'auto', context: new Uint8Array(0) }, config);
+  return { appliedIndex: 9, appliedTerm: 3, config, memberList };
 }
 
 /**
@@ -82,17 +82,17 @@ describe('removal reported by peers', () => {
 
 describe('member id reuse', () => {
   it('[M4] a member stops when its id is registered to another data directory', () => {
-    assert.equal(reusedIdFailure(self, stateOf(configOf([1])).directory), undefined);
-    assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').directory), undefined);
+    assert.equal(reusedIdFailure(self, stateOf(configOf([1])).memberList), undefined);
+    assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').memberList), undefined);
     assert.equal(reusedIdFailure(self, new MemberList()), undefined);
-    const found = reusedIdFailure(self, stateOf(configOf([1]), [1], 'another').directory);
+    const found = reusedIdFailure(self, stateOf(configOf([1]), [1], 'another').memberList);
     assert.equal(found?.code, 'data-folder');
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
   it('a member that joined automatically is not checked for id reuse', () => {
     const state = stateOf(configOf([1]), [1], 'another');
-    assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
+    assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.memberList), undefined);
   });
 });
 
@@ -110,9 +110,9 @@ describe('single-member cluster', () => {
   it('the member keeps running when an unknown member connects after --force-new-cluster was used', () => {
     const severed = stateOf(configOf([1]), [1, 2]);
     const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
-    severed.directory.applyConfigChange(change, severed.config);
+    severed.memberList.applyConfigChange(change, severed.config);
     assert.equal(reasonToStop(self, severed, leading, [3]), undefined);
-    const kept = { ...severed, directory: MemberList.decode(severed.directory.encode()) };
+    const kept = { ...severed, memberList: MemberList.decode(severed.memberList.encode()) };
     assert.equal(reasonToStop(self, kept, leading, [3]), undefined);
     assert.equal(isUnknownPeer(3, 1, kept), true);
   });

@@ -28,10 +28,10 @@ test('the simulator detects a disk that reports a successful sync without persis
   const { failure } = detect(
     {
       disk: (disk) => ({
-        list: (directory) => disk.list(directory),
+        list: (memberList) => disk.list(memberList),
         size: (path) => disk.size(path),
         read: (path, offset, length) => disk.read(path, offset, length),
-        makeDirectory: (directory, done) => disk.makeDirectory(directory, done),
+        makeDirectory: (memberList, done) => disk.makeDirectory(memberList, done),
         create: (path, sizeBytes, done) => disk.create(path, sizeBytes, done),
         write: (path, offset, chunks, done) => disk.write(path, offset, chunks, done),
         writeSynced: (path, offset, chunks, done) => disk.write(path, offset, chunks, done),
@@ -39,7 +39,7 @@ test('the simulator detects a disk that reports a successful sync without persis
         truncate: (path, sizeBytes, done) => disk.truncate(path, sizeBytes, done),
         rename: (from, to, done) => disk.rename(from, to, done),
         remove: (path, done) => disk.remove(path, done),
-        syncDirectory: (directory, done) => disk.syncDirectory(directory, done),
+        syncDirectory: (memberList, done) => disk.syncDirectory(memberList, done),
       }),
     },
     STORMY,

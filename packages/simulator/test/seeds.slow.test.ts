@@ -31,7 +31,12 @@ test(`seeds 1 to ${SEEDS} produce distinct runs without a violation`, () => {
 
 test('the fixed seeds exercise retried writes, late duplicate requests and terminated sessions', () => {
   const occurred = new Set(results.flatMap(({ sessions }) => Object.keys(sessions)));
-  const wanted = ['repetitions recognised', 'duplicates after the session', 'sessions expired', 'tickets unsupported'];
+  const wanted = [
+    'repetitions recognised',
+    'duplicates after the session',
+    'sessions expired',
+    'request ids unsupported',
+  ];
   assert.deepEqual(
     wanted.filter((situation) => !occurred.has(situation)),
     [],

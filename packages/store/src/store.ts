@@ -308,8 +308,8 @@ export class Store extends LeaseQueries {
   }
 
   #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): ApplyResult {
-    if (command.ticket === undefined) return this.#apply(command, resultsMax, mayPostpone);
-    return this.deduplicator.apply(command, command.ticket, (cachedReads) =>
+    if (command.requestId === undefined) return this.#apply(command, resultsMax, mayPostpone);
+    return this.deduplicator.apply(command, command.requestId, (cachedReads) =>
       this.#apply(command, resultsMax, mayPostpone, cachedReads),
     );
   }
@@ -358,7 +358,7 @@ export class Store extends LeaseQueries {
     const control = this.#control;
     if (put === undefined || !passesAllChecks(this.keyspace, control, put)) return undefined;
 
-    const { operation, ticket: requestId, author } = put;
+    const { operation, requestId, author } = put;
     const session = requestId && this.deduplicator.beginFirstAttempt(author, requestId);
     if (requestId !== undefined && session === undefined) return undefined;
 

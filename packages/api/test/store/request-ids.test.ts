@@ -16,11 +16,11 @@ function world(): { readonly numbering: RequestIdIssuer; readonly pass: (ms: num
 test('a write with an unknown outcome is retried with the same request id', () => {
   const { numbering } = world();
   const first = numbering.begin();
-  const { requestId: ticket } = first;
+  const { requestId: requestId } = first;
   assert.equal(first.failed(LOST), 'retry');
   numbering.begin().end();
   const third = numbering.begin();
-  assert.deepEqual([first.requestId, third.requestId?.number, third.requestId?.lowest], [ticket, 2, 0]);
+  assert.deepEqual([first.requestId, third.requestId?.number, third.requestId?.lowest], [requestId, 2, 0]);
   first.end();
   assert.equal(third.requestId?.lowest, 2);
 });

@@ -63,7 +63,7 @@ export function memberListWithParentTimeline({
   replacedTimeline: replaced,
 }: RebuildResult): MemberList {
   const branch = { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 };
-  return MemberList.of([], branch, state.directory.places);
+  return MemberList.of([], branch, state.memberList.places);
 }
 
 function applyAsSystem(store: Store, operation: Command['operation']): void {

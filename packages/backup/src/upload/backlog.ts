@@ -122,8 +122,8 @@ export class UploadBacklog {
  * Returns values of which at least one changes with every write, and none with a lease renewal or a timestamp. Objects
  * compare by identity.
  */
-function stateFingerprint({ state: { store, directory }, counters }: ReplicaView): readonly unknown[] {
+function stateFingerprint({ state: { store, memberList }, counters }: ReplicaView): readonly unknown[] {
   const { revision, compactRevision, leaseCount, auth, clusterVersion } = store;
-  const cluster = [clusterVersion, directory.list(), directory.timeline, JSON.stringify(store.alarms())];
+  const cluster = [clusterVersion, memberList.list(), memberList.timeline, JSON.stringify(store.alarms())];
   return [revision, compactRevision, leaseCount, counters.leasesGranted, auth, ...cluster];
 }

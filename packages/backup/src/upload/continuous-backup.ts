@@ -95,7 +95,7 @@ export class ContinuousBackup {
       backlog: new UploadBacklog(replica, io, limits),
       keepMsByMember: new Map(),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
-      start: { index: replica.state.appliedIndex, timeline: replica.state.directory.timeline?.id },
+      start: { index: replica.state.appliedIndex, timeline: replica.state.memberList.timeline?.id },
       propose: (data) => {
         if (replica.raft.term !== this.#term || replica.hasHalted) return;
         if (replica.raft.propose(data).accepted) driver.requestTurn();
@@ -105,7 +105,7 @@ export class ContinuousBackup {
     };
 
     this.#problemLogger = new ProblemLogger(io, limits.slowPeriodMs);
-    this.#timeline = replica.state.directory.timeline?.id;
+    this.#timeline = replica.state.memberList.timeline?.id;
     this.#leaderMessageAtMs = io.clock.nowMs();
     this.#warnNothingRestoredUntilMs = options.isUnrestored
       ? this.#leaderMessageAtMs + NOTHING_RESTORED_WARNING_MS
@@ -358,7 +358,7 @@ export class ContinuousBackup {
 
   #handleTimelineChange(): void {
     const { replica, trace } = this.#context;
-    const { timeline } = replica.state.directory;
+    const { timeline } = replica.state.memberList;
     if (timeline?.id === this.#timeline) return;
     const isFork = this.#timeline !== undefined && timeline?.parent?.id === this.#timeline;
     this.#dropUploader();
@@ -390,7 +390,7 @@ export class ContinuousBackup {
       return isSilent || clusterVersion > INITIAL_CLUSTER_VERSION ? { state: 'waiting', problem } : undefined;
     }
 
-    const leader = state.directory.get(raft.leader)?.name;
+    const leader = state.memberList.get(raft.leader)?.name;
     if (leader === undefined || this.#term !== undefined) return undefined;
     if (isSilent) {
       return {

@@ -18,15 +18,15 @@ import type { LeaderContext, MemberContext } from './context.js';
  */
 export async function checkForOlderBackup(context: LeaderContext): Promise<void> {
   const { replica, archive, requests, lastSeen, report, start } = context;
-  const { directory } = replica.state;
-  const id = directory.branchAt(0)?.id;
+  const { memberList } = replica.state;
+  const id = memberList.branchAt(0)?.id;
   const { timeline, uploadedIndex = 0 } = lastSeen?.seen ?? {};
   const index = Math.max(report.uploadedIndex, timeline === id ? uploadedIndex : 0);
   if (id === undefined || index === 0) return;
   start.hasFoundStaleBackup ||= await requests.retry(async (signal) => {
     if (await containsUpload(archive, { timeline: id, index }, signal)) return false;
     return (
-      directory.timeline === undefined || (await catchArchiveError(archive.readTimeline(id, signal))) !== undefined
+      memberList.timeline === undefined || (await catchArchiveError(archive.readTimeline(id, signal))) !== undefined
     );
   });
 }
@@ -51,7 +51,7 @@ export class DestinationMonitor {
 
   onFollowerReport(saved: UploadPosition): void {
     const { replica, leadership } = this.#context;
-    const isEarlier = saved.timeline === replica.state.directory.timeline?.id && saved.index < leadership.firstIndex;
+    const isEarlier = saved.timeline === replica.state.memberList.timeline?.id && saved.index < leadership.firstIndex;
     if (isEarlier && saved.index > (this.#reportedUpload?.index ?? 0)) this.#reportedUpload = saved;
   }
 
@@ -101,8 +101,8 @@ export class DestinationMonitor {
     this.#publishedVersion = replica.state.store.clusterVersion;
     const generation = await requests.retry(async (signal) => archive.bucket.raiseGeneration?.(signal));
     if (generation === undefined) return;
-    const { directory, store } = replica.state;
-    const isKnown = directory.places.some((one) => one.url === url && one.generation === generation);
+    const { memberList, store } = replica.state;
+    const isKnown = memberList.places.some((one) => one.url === url && one.generation === generation);
     if (!isKnown && store.clusterVersion >= SINCE.backupGenerations) {
       this.#context.propose(encodePublication({ id: 0, place: { url, generation } }));
     }
@@ -116,7 +116,7 @@ export class DestinationMonitor {
  */
 export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
   const { foundMissingAtMs, hasFoundStaleBackup } = start;
-  const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
+  const name = replica.state.memberList.get(ids.memberId)?.name ?? 'this member';
   if (foundMissingAtMs !== undefined && (earliestMs ?? Infinity) >= foundMissingAtMs) {
     return `this cluster's backup was not found at the backup URL, so the leader started a new one: mount the backup's disk, or restart ${name} if you changed the URL`;
   }

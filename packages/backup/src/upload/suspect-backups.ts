@@ -21,7 +21,7 @@ export class SuspectBackupFlagger {
   }
 
   rememberFailedCheck(): void {
-    const { check } = this.#context.replica.state.directory;
+    const { check } = this.#context.replica.state.memberList;
     const { leadership } = this.#context;
     if (check?.result === 'different' && check.index !== leadership.failedCheck?.index) leadership.failedCheck = check;
   }

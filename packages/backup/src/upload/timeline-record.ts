@@ -42,9 +42,9 @@ type EnsureRecordResult = NoTimelineRecord | { readonly kind: 'recorded'; readon
  */
 export async function ensureTimelineRecord(context: LeaderContext, signal: AbortSignal): Promise<EnsureRecordResult> {
   const { replica, archive, start, report } = context;
-  const { directory, appliedIndex } = replica.state;
-  const id = directory.timeline?.id;
-  const branch = id === undefined ? directory.branchAt(appliedIndex) : directory.timeline?.parent;
+  const { memberList, appliedIndex } = replica.state;
+  const id = memberList.timeline?.id;
+  const branch = id === undefined ? memberList.branchAt(appliedIndex) : memberList.timeline?.parent;
 
   const keyless = await missingKeyProblem(archive, id, branch?.id, signal);
   if (keyless !== undefined) return { kind: 'refused', problem: keyless };
@@ -158,7 +158,7 @@ async function excludeUncommittedEntries(
   signal: AbortSignal,
 ): Promise<ParentBranchPoint> {
   const { archive, replica } = context;
-  const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
+  const force = replica.state.memberList.forces.find(({ index }) => index === parent.index);
   if (force === undefined || force.commitIndex >= parent.index) return parent;
 
   const { log, file, fulls, lastIndex: last } = await findTail(archive, parent.timeline, force.commitIndex, signal);

@@ -302,7 +302,7 @@ export class Uploader {
 
   get progress(): UploadProgress {
     const { replica, requests, tasks, backlog } = this.#context;
-    const { appliedIndex, directory } = replica.state;
+    const { appliedIndex, memberList } = replica.state;
     const { uploadedIndex, writer, warning, dates } = this.#report;
     const state = this.#state;
     const chain = this.#uploading?.chain;
@@ -319,7 +319,7 @@ export class Uploader {
       state: state.kind === 'refused' ? 'refused' : problem === undefined ? working : 'failing',
       problem,
       warning,
-      timeline: directory.timeline?.id,
+      timeline: memberList.timeline?.id,
       uploadedIndex,
       writer: uploadedIndex > 0 ? writer : undefined,
       logIndex: keepsEntries ? 0 : (chain?.state.log?.end.index ?? appliedIndex),

@@ -42,7 +42,7 @@ export class History {
     const [entry] = bootstrapBatch(1, { name: 'old', peerAddress, clientAddress: '' }, 'abcd').entries;
     this.state.applyConfig(entry as LogEntry, { ...this.state.config, voters: [1] });
     this.state.apply({ index: 2, term: 1, type: 'normal', data: encodeVersionEntry(VERSIONS.highest) });
-    this.state.directory.applyPublication({ id: 0, timeline: { id } });
+    this.state.memberList.applyPublication({ id: 0, timeline: { id } });
   }
 
   /** Begins a timeline with a full of the empty store. `peerAddress` is the address of the cluster's only member. */

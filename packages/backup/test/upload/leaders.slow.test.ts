@@ -389,7 +389,7 @@ test('a warning about two conflicting full backups is not cleared by later backu
   await assert.rejects(verify(backed.archive), /one of the two is wrong/);
   leader.replica?.checks.request(() => {});
   await backed.write(1, 4_000);
-  assert.deepEqual([backed.fulls, leader.replica?.state.directory.check?.result], [2, 'equal']);
+  assert.deepEqual([backed.fulls, leader.replica?.state.memberList.check?.result], [2, 'equal']);
   await backed.until(() => backed.fulls === 3);
   for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()]) {
     assert.match(said ?? '', /has found a difference.*may be wrong/);

@@ -135,11 +135,11 @@ test("[U3] a cluster starts a new timeline when it finds another writer's files 
 });
 
 function forcesAfter(clusterVersion: number): number[] {
-  const directory = MemberList.of([]);
+  const memberList = MemberList.of([]);
   const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
   const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
-  directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
-  return [directory, MemberList.decode(directory.encode())].map(({ forces }) => forces.length);
+  memberList.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
+  return [memberList, MemberList.decode(memberList.encode())].map(({ forces }) => forces.length);
 }
 
 test('forceNewCluster keeps the state format of release 0.6.0 while the cluster version is below 7', () => {
@@ -153,10 +153,10 @@ test('forceNewCluster keeps the state format of release 0.6.0 while the cluster 
 });
 
 test('the cluster state keeps the first timeline id proposed and ignores later proposals', () => {
-  const directory = MemberList.of([]);
-  assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
-  for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
-  assert.deepEqual(MemberList.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
+  const memberList = MemberList.of([]);
+  assert.equal(Buffer.from(memberList.encode()).toString(), '{"members":[],"removed":[]}');
+  for (const id of ['1'.repeat(16), OTHER]) memberList.applyPublication({ id: 0, timeline: { id } });
+  assert.deepEqual(MemberList.decode(memberList.encode()).timeline, { id: '1'.repeat(16) });
 });
 
 for (const [name, part] of [

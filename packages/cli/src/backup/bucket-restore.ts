@@ -136,11 +136,11 @@ async function writeDataDirectory(
   progress: ProgressLine,
 ): Promise<{ readonly clusterId: number; readonly memberId: number }> {
   const { position, store } = rebuilt.state;
-  const directory = memberListWithParentTimeline(rebuilt);
+  const memberList = memberListWithParentTimeline(rebuilt);
   const ids = { clusterId: rebuilt.clusterId, memberId: 1 };
   progress.begin({ label: 'writing', unit: 'bytes', total: store.streamBytes });
   return await withCliErrors(() =>
-    restoreState(destination, ids, { position, directory, store }, (bytes) => progress.add(bytes)),
+    restoreState(destination, ids, { position, memberList, store }, (bytes) => progress.add(bytes)),
   );
 }
 

@@ -142,6 +142,6 @@ export class AutoRestore {
 }
 
 function formerClusterOf({ clusterId, state }: RecoveredBackup): FormerCluster {
-  const members = state.directory.list().map(({ id, peerAddress: address }) => ({ id, address }));
+  const members = state.memberList.list().map(({ id, peerAddress: address }) => ({ id, address }));
   return { clusterId, members: members.filter(({ address }) => address !== '') };
 }

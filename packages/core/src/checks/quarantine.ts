@@ -69,12 +69,12 @@ export class Quarantine {
    */
   get isStateSuspect(): boolean {
     const state = this.#deps.state();
-    return this.isActive || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
+    return this.isActive || state.isAlarmed || state.memberList.isContradicted(this.#options.memberId);
   }
 
   get reasonToStop(): Failure | undefined {
     const { memberId, electionTicks } = this.#options;
-    const { check } = this.#deps.state().directory;
+    const { check } = this.#deps.state().memberList;
     if (check?.stopped !== memberId) return undefined;
     if (this.#deps.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks) return undefined;
     return stateDiverged(`check at index ${check.index}`);
@@ -83,7 +83,7 @@ export class Quarantine {
   /** Call this whenever the verdict may have changed: after a check result, a change of members, and a snapshot. */
   refresh(): void {
     const { raft, watches } = this.#deps;
-    const isOn = this.#deps.state().directory.differs(this.#options.memberId);
+    const isOn = this.#deps.state().memberList.differs(this.#options.memberId);
     if (isOn === this.isActive) return;
     this.refusal = isOn ? quarantined : undefined;
     raft.core.campaignDelayTicks = isOn ? CAMPAIGN_DELAY_ELECTIONS * this.#options.electionTicks : 0;

@@ -96,21 +96,21 @@ export class SnapshotGate {
    * state that contradicted them.
    */
   #hasLeaderPassedCheck(afterIndex: number): boolean {
-    const { directory, isAlarmed } = this.#deps.state();
-    const { index = 0, witnesses = 0 } = directory.check ?? {};
-    return index > afterIndex && !directory.isContradicted(this.#options.memberId) && (witnesses > 1 || !isAlarmed);
+    const { memberList, isAlarmed } = this.#deps.state();
+    const { index = 0, witnesses = 0 } = memberList.check ?? {};
+    return index > afterIndex && !memberList.isContradicted(this.#options.memberId) && (witnesses > 1 || !isAlarmed);
   }
 
   #canCompareWithout(to: MemberId): boolean {
     const { memberId: self, electionTicks } = this.#options;
-    const { config, directory } = this.#deps.state();
+    const { config, memberList } = this.#deps.state();
     const others = configMembers(config).filter(
       (id) => id !== self && id !== to && !this.#awaitingSnapshot.has(id) && this.#wasRecentlyHeard(id),
     );
     const voters = config.voters.filter((id) => id === self || others.includes(id));
     const isStalled = this.#nowTick - this.#lastProgressTick > STALL_ELECTION_TIMEOUTS * electionTicks;
     return (
-      others.some((id) => !directory.differs(id)) && voters.length >= majorityOf(config.voters.length) && !isStalled
+      others.some((id) => !memberList.differs(id)) && voters.length >= majorityOf(config.voters.length) && !isStalled
     );
   }
 

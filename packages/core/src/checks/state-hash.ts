@@ -66,12 +66,12 @@ export class StateHash {
  * fields depends on how a member has learned them, and the stored snapshots of some members may lack
  * `firstVoters`.
  */
-function membersOf({ config, directory }: StateMachine): unknown {
+function membersOf({ config, memberList }: StateMachine): unknown {
   const ids = configMembers(config).toSorted((a, b) => a - b);
   const sets = [config.voters, config.votersOutgoing, config.learners];
   return [
     ids.map((id) => [id, ...sets.map((set) => set.includes(id))]),
-    directory
+    memberList
       .list()
       .map((member) => [
         member.id,
@@ -83,8 +83,8 @@ function membersOf({ config, directory }: StateMachine): unknown {
         member.peerUrls,
         member.clientUrls,
       ]),
-    directory.removedIds().map((id) => [id, directory.isBarred(id)]),
-    directory.wasForced,
-    directory.timeline?.id,
+    memberList.removedIds().map((id) => [id, memberList.isBarred(id)]),
+    memberList.wasForced,
+    memberList.timeline?.id,
   ];
 }

@@ -66,7 +66,7 @@ interface OwnIdentity {
 interface AppliedState {
   readonly appliedIndex: number;
   readonly config: ConfigState;
-  readonly directory: MemberList;
+  readonly memberList: MemberList;
 }
 
 interface ReplicaView {
@@ -116,7 +116,7 @@ export class DirectoryIdTracker implements HistoryChecker {
    */
   firstEntry(met: ReadonlyMap<MemberId, number | undefined>): Uint8Array | undefined {
     const { state, raft } = this.#replica;
-    if (this.#ownDirectoryId === undefined || state.directory.firstVoters.length > 0) return undefined;
+    if (this.#ownDirectoryId === undefined || state.memberList.firstVoters.length > 0) return undefined;
     if (unappliedPublications(raft).some(({ firstVoters }) => firstVoters !== undefined)) return undefined;
     const known = new Map([...met, ...this.marks.map(({ id, mark }) => [id, mark] as const)]);
     this.changed();
@@ -130,12 +130,12 @@ export class DirectoryIdTracker implements HistoryChecker {
    * listed) and behind it.
    */
   isForked(theirs: readonly DirectoryId[]): boolean {
-    const { directory, appliedIndex } = this.#replica.state;
+    const { memberList, appliedIndex } = this.#replica.state;
     const listed = theirs.filter(({ listedAt }) => listedAt !== undefined);
-    const isAhead = listed.some(({ id }) => !directory.isRemoved(id) && (directory.get(id)?.instance ?? '') === '');
+    const isAhead = listed.some(({ id }) => !memberList.isRemoved(id) && (memberList.get(id)?.instance ?? '') === '');
     if (!isAhead) return false;
-    if (directory.wasForced && !theirs.some(({ id }) => id === FORCED_ID)) return true;
-    return listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
+    if (memberList.wasForced && !theirs.some(({ id }) => id === FORCED_ID)) return true;
+    return listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || memberList.isRemoved(id));
   }
 
   /**
@@ -143,7 +143,7 @@ export class DirectoryIdTracker implements HistoryChecker {
    * meantime.
    */
   contradicts(snapshot: AppliedState): boolean {
-    const theirs = [...snapshot.directory.firstVoters, ...listedDirectoryIds(snapshot)];
+    const theirs = [...snapshot.memberList.firstVoters, ...listedDirectoryIds(snapshot)];
     // A snapshot that names another directory for this member makes the member stop (stop-conditions.ts).
     const others = this.marks.filter(({ id }) => id !== this.#self);
     return isOtherHistory(others, withKnownId(new Map(theirs.map((one) => [one.id, one])).values()));
@@ -159,8 +159,8 @@ export class DirectoryIdTracker implements HistoryChecker {
     const sources = [
       { id: this.#self, mark: this.#ownDirectoryId },
       { id: BACKUP_ID, mark: this.#backupId },
-      { id: FORCED_ID, mark: state.directory.wasForced ? 0 : undefined },
-      ...state.directory.firstVoters,
+      { id: FORCED_ID, mark: state.memberList.wasForced ? 0 : undefined },
+      ...state.memberList.firstVoters,
       ...unapplied.flatMap(({ firstVoters = [] }) => firstVoters),
       ...unapplied.map(({ id, instance }) => ({ id, mark: directoryIdOf(instance) })).toReversed(),
       ...listedDirectoryIds(state),
@@ -176,9 +176,9 @@ export class DirectoryIdTracker implements HistoryChecker {
 
 type OptionalDirectoryId = Omit<DirectoryId, 'mark'> & { readonly mark?: number | undefined };
 
-function listedDirectoryIds({ directory, appliedIndex }: AppliedState): readonly DirectoryId[] {
+function listedDirectoryIds({ memberList, appliedIndex }: AppliedState): readonly DirectoryId[] {
   return withKnownId(
-    directory.list().map(({ id, instance }) => ({ id, mark: directoryIdOf(instance), listedAt: appliedIndex })),
+    memberList.list().map(({ id, instance }) => ({ id, mark: directoryIdOf(instance), listedAt: appliedIndex })),
   );
 }
 

@@ -464,19 +464,19 @@ export class MemberList {
   }
 
   static #of(record: MemberListRecord): MemberList {
-    const directory = new MemberList();
-    for (const member of record.members) directory.#members.set(member.id, withDefaults(member));
-    for (const id of record.removed) directory.#removed.add(id);
-    for (const id of record.barred ?? []) directory.#barred.add(id);
-    directory.#check = record.check;
-    directory.#wasForced = record.severed === true;
-    directory.#forcedStarts = record.forces ?? [];
-    directory.#firstVoters = record.firstVoters ?? [];
-    directory.#timeline = record.timeline;
-    directory.#branch = record.branch;
-    directory.#backupDirectories = record.places ?? [];
-    directory.#originStamp = record.origin;
-    return directory;
+    const memberList = new MemberList();
+    for (const member of record.members) memberList.#members.set(member.id, withDefaults(member));
+    for (const id of record.removed) memberList.#removed.add(id);
+    for (const id of record.barred ?? []) memberList.#barred.add(id);
+    memberList.#check = record.check;
+    memberList.#wasForced = record.severed === true;
+    memberList.#forcedStarts = record.forces ?? [];
+    memberList.#firstVoters = record.firstVoters ?? [];
+    memberList.#timeline = record.timeline;
+    memberList.#branch = record.branch;
+    memberList.#backupDirectories = record.places ?? [];
+    memberList.#originStamp = record.origin;
+    return memberList;
   }
 }
 

@@ -42,7 +42,7 @@ export interface AddByUrlsRequest {
 /** The leader's view of the membership and of each member's health. */
 export interface ClusterView {
   readonly self: MemberId;
-  readonly directory: MemberList;
+  readonly memberList: MemberList;
   readonly config: ConfigState;
   /** True for the leader itself, and for a member that has acknowledged it within an election timeout. */
   isActive(id: MemberId): boolean;
@@ -85,16 +85,16 @@ export type TransientCause = false | 'new-leader' | 'silence';
 
 /** `newId` is an id that no member has or ever had. */
 export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequest, newId: MemberId): AddPlan {
-  const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? rejoinRefusal(request.name) : undefined);
+  const invalid = validate(request) ?? (view.memberList.isBarred(formerId) ? rejoinRefusal(request.name) : undefined);
   if (invalid !== undefined) return { kind: 'refused', failure: invalid, transient: false };
 
-  const present = view.directory.byName(request.name);
+  const present = view.memberList.byName(request.name);
   if (present !== undefined && isSameDataDirectory(present, request)) return { kind: 'exists', member: present };
   if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
     return refused('member-exists', `${request.name} is already a member and is running from another data directory`);
   }
 
-  const conflicting = view.directory.byPeerAddress(request.peerAddress);
+  const conflicting = view.memberList.byPeerAddress(request.peerAddress);
   if (conflicting !== undefined && conflicting.name !== request.name) {
     return refused(
       'member-exists',
@@ -151,7 +151,7 @@ export function planAddByUrls(
   const unsafe = checkQuorumAfterAdd(view, request);
   // Report an unhealthy cluster before a duplicate URL, as etcd does.
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
-  const conflicting = view.directory.byPeerUrls(peerUrls);
+  const conflicting = view.memberList.byPeerUrls(peerUrls);
   if (conflicting !== undefined) {
     return refused(
       'member-exists',
@@ -160,7 +160,7 @@ export function planAddByUrls(
   }
   if (unsafe !== undefined) return unsafe;
 
-  const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
+  const learners = view.config.learners.filter((id) => view.memberList.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
     return refused(
       'too-many-learners',
@@ -183,12 +183,12 @@ export function planAddByUrls(
 }
 
 /** Returns the voters, and the learners that are promoted automatically. etcd would count both as voting members. */
-function currentAndFutureVoters({ config, directory }: ClusterView): readonly MemberId[] {
-  return [...config.voters, ...config.learners.filter((id) => directory.get(id)?.promoteWhenCaughtUp === true)];
+function currentAndFutureVoters({ config, memberList }: ClusterView): readonly MemberId[] {
+  return [...config.voters, ...config.learners.filter((id) => memberList.get(id)?.promoteWhenCaughtUp === true)];
 }
 
 function countStarted(view: ClusterView, ids: readonly MemberId[]): number {
-  return ids.filter((id) => view.directory.get(id)?.name !== '').length;
+  return ids.filter((id) => view.memberList.get(id)?.name !== '').length;
 }
 
 function checkQuorumAfterAdd(
@@ -227,10 +227,10 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   const peerUrls = orderedPeerUrls(urls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
-  const member = view.directory.get(id);
+  const member = view.memberList.get(id);
   if (member === undefined) return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return MEMBER_LIST_FULL;
-  const conflicting = view.directory.byPeerUrls(peerUrls, id);
+  const conflicting = view.memberList.byPeerUrls(peerUrls, id);
   if (conflicting !== undefined) {
     return refused(
       'member-exists',
@@ -246,8 +246,8 @@ const MEMBER_LIST_FULL = refused(
 );
 
 /** Removed ids do not count, because nothing can free their space. */
-function isFull({ directory }: ClusterView): boolean {
-  return encodeMembers(directory.list()).length > MEMBER_LIST_FULL_BYTES;
+function isFull({ memberList }: ClusterView): boolean {
+  return encodeMembers(memberList.list()).length > MEMBER_LIST_FULL_BYTES;
 }
 
 function invalidUrls(urls: readonly string[]): RefusedPlan {
@@ -270,7 +270,7 @@ export function planPromote(
   /** If true, promoting a voter is an error instead of a no-op. */
   learnerOnly = false,
 ): ChangePlan {
-  if (view.directory.get(id) === undefined) {
+  if (view.memberList.get(id) === undefined) {
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
 
@@ -298,7 +298,7 @@ function isCaughtUp(progress: { readonly match: number; readonly lastIndex: numb
  * Plans a member's removal. `isStrict` selects etcd's checks and errors. `context` is the result of removalContext().
  */
 export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
-  if (view.directory.get(id) === undefined) {
+  if (view.memberList.get(id) === undefined) {
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
   if (isVoter(view.config, id)) {

@@ -44,18 +44,18 @@ export interface PeerView {
  */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
-  directory: MemberList,
+  memberList: MemberList,
   heardOf: readonly MemberId[],
   about: MemberId,
   reachedAt: Readonly<Record<MemberId, string>> = {},
 ): PeerView {
   const { clusterId, memberId } = ids;
-  const members = directory.list().map((member) => {
+  const members = memberList.list().map((member) => {
     const { id, name, peerUrls } = member;
     const isStarted = provesStart(member) || heardOf.includes(id);
     return { id, name, peerUrls, isStarted, address: reachedAt[id] };
   });
-  return { isMember: true, clusterId, memberId, members, isRemoved: directory.isRemoved(about) };
+  return { isMember: true, clusterId, memberId, members, isRemoved: memberList.isRemoved(about) };
 }
 
 /** The view of a member that belongs to no cluster yet. */

@@ -243,10 +243,10 @@ export class Peers {
   }
 
   /** Updates the network's peer list from the current membership. */
-  update(directory: MemberList, config: ConfigState, nowTick: number): void {
-    const peers = this.#members(directory, config);
+  update(memberList: MemberList, config: ConfigState, nowTick: number): void {
+    const peers = this.#members(memberList, config);
     for (const peer of this.#connected) {
-      if (!directory.isRemoved(peer.id)) continue;
+      if (!memberList.isRemoved(peer.id)) continue;
       const state = this.#stateOf(peer.id);
       state.disconnectTick ??= nowTick + this.#graceTicks;
       if (nowTick < state.disconnectTick) peers.push(peer);
@@ -264,11 +264,11 @@ export class Peers {
     state.formerAddresses.delete(to);
   }
 
-  #members(directory: MemberList, config: ConfigState): PeerAddress[] {
+  #members(memberList: MemberList, config: ConfigState): PeerAddress[] {
     const addresses = new Map<MemberId, string>();
     for (const peer of this.#initial) addresses.set(peer.id, peer.address);
 
-    const members = directory.list();
+    const members = memberList.list();
     for (const { id, peerAddress } of members) {
       addresses.set(id, peerAddress);
       const state = this.#stateOf(id);
@@ -285,7 +285,7 @@ export class Peers {
     const known = new Set(configMembers(config));
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {
-      if (id === this.#self || directory.isRemoved(id)) continue;
+      if (id === this.#self || memberList.isRemoved(id)) continue;
       // Also include peers known only from a handshake. Such a peer may have been added by a log entry that this member
       // has not received yet.
       if (known.has(id) || this.#peers.get(id)?.reportedAddress !== undefined || members.length === 0) {

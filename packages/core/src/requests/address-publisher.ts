@@ -32,9 +32,9 @@ export class AddressPublisher {
    * Publishes this member's name and addresses if its record in the member list is out of date. Call this at each tick
    * while a leader is known.
    */
-  tick(directory: MemberList): void {
+  tick(memberList: MemberList): void {
     if (this.#isInFlight) return;
-    const publication = publicationOf(this.#options, directory);
+    const publication = publicationOf(this.#options, memberList);
     if (publication === undefined) return;
     this.#isInFlight = true;
     this.#administer({ kind: 'publish', publication }, () => {
@@ -44,8 +44,8 @@ export class AddressPublisher {
 }
 
 /** Returns this member's name and addresses for publishing, or undefined if the member list is up to date. */
-export function publicationOf(publisher: PublisherOptions, directory: MemberList): Publication | undefined {
-  const known = directory.get(publisher.memberId);
+export function publicationOf(publisher: PublisherOptions, memberList: MemberList): Publication | undefined {
+  const known = memberList.get(publisher.memberId);
   if (known === undefined) return undefined;
 
   const { memberId: id, name, peerAddress, clientAddress, directoryOfGivenId: instance } = publisher;
@@ -61,7 +61,7 @@ export function publicationOf(publisher: PublisherOptions, directory: MemberList
   } else if (!isPublished || known.instance !== instance) {
     return { id, name, clientAddress, clientUrls, instance };
   }
-  return schemePublication(publisher, known, directory);
+  return schemePublication(publisher, known, memberList);
 }
 
 /**
@@ -73,12 +73,12 @@ export function publicationOf(publisher: PublisherOptions, directory: MemberList
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: PublisherOptions,
   known: ListedMember,
-  directory: MemberList,
+  memberList: MemberList,
 ): Publication | undefined {
   if (isPeerSecure === undefined) return undefined;
   const [wrong = ''] = urlsOf(peerAddress, !isPeerSecure);
   if (!known.peerUrls.includes(wrong)) return undefined;
   const urls = new Set([...known.peerUrls.filter((url) => url !== wrong), ...urlsOf(peerAddress, isPeerSecure)]);
   const peerUrls = orderedPeerUrls([...urls]);
-  return peerUrls === undefined || directory.byPeerUrls(peerUrls, id) !== undefined ? undefined : { id, peerUrls };
+  return peerUrls === undefined || memberList.byPeerUrls(peerUrls, id) !== undefined ? undefined : { id, peerUrls };
 }

@@ -231,7 +231,7 @@ export class AdminHandler {
         this.#handOver(request);
         break;
       case 'change': {
-        const name = this.#deps.state().directory.get(about)?.name ?? '';
+        const name = this.#deps.state().memberList.get(about)?.name ?? '';
         this.#propose(request, plan.change, about, () => this.#deps.trace.event(plan.event, { name, id: about }));
         break;
       }
@@ -320,7 +320,7 @@ export class AdminHandler {
   }
 
   #transfer(request: AdminRequest, target: MemberId): void {
-    if (this.#deps.state().directory.differs(target)) {
+    if (this.#deps.state().memberList.differs(target)) {
       const reason = `cannot transfer leadership: the data of member ${memberIdText(target)} differs from the majority's`;
       this.#deps.requests.end(request, failure('bad-transferee', 'rejected', reason));
     } else if (target === this.#options.memberId) {
@@ -369,7 +369,7 @@ export class AdminHandler {
     }
 
     const applied = (): void => {
-      const urls = this.#deps.state().directory.get(publication.id)?.peerUrls.join(',');
+      const urls = this.#deps.state().memberList.get(publication.id)?.peerUrls.join(',');
       // Check that the update took effect. The member list ignores the update if another member has taken one of the
       // URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
@@ -387,7 +387,7 @@ export class AdminHandler {
     const { config } = state();
     if (config.learners.length === 0) return;
 
-    for (const member of state().directory.list()) {
+    for (const member of state().memberList.list()) {
       if (!member.promoteWhenCaughtUp || !isLearner(config, member.id)) continue;
       const progress = this.#progress(member.id);
       if (progress === undefined || !progress.active || progress.match + CAUGHT_UP_ENTRIES < progress.lastIndex) {
@@ -437,7 +437,7 @@ export class AdminHandler {
 
     return {
       self,
-      directory: state().directory,
+      memberList: state().memberList,
       config: state().config,
       isActive: (id) => id === self || active.has(id),
       isUnreachable: (id) => peers.isCutOff(id),
@@ -454,19 +454,19 @@ export class AdminHandler {
 
   /** Picks a random member id, so that ids are not reused even after a restore from a backup. */
   #newMemberId(): MemberId {
-    const { directory } = this.#deps.state();
+    const { memberList } = this.#deps.state();
     for (;;) {
       const id = 1 + this.#deps.identifiers.integer(Number.MAX_SAFE_INTEGER - 1);
-      if (directory.get(id) === undefined && !directory.isRemoved(id)) return id;
+      if (memberList.get(id) === undefined && !memberList.isRemoved(id)) return id;
     }
   }
 
   #succeed(request: AdminRequest, memberId: MemberId): void {
-    const { directory, appliedIndex: index } = this.#deps.state();
+    const { memberList, appliedIndex: index } = this.#deps.state();
     const response: AdminResponse = {
       clusterId: this.#options.clusterId,
       memberId,
-      members: directory.list(),
+      members: memberList.list(),
       index,
     };
     request.done(success(response));

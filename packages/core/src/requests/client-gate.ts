@@ -27,7 +27,7 @@ export function catchUpStateOf(
   self: MemberId,
 ): Behind | undefined {
   if (reads.hasServed) return undefined;
-  return state.directory.get(self) === undefined ? 'joining' : 'restarted';
+  return state.memberList.get(self) === undefined ? 'joining' : 'restarted';
 }
 
 /** The part of `member.door`, the API for protocol servers, that the gate needs. */

@@ -234,7 +234,7 @@ export class Snapshots {
       return;
     }
     assert(
-      !this.#deps.state().directory.differs(this.#options.memberId),
+      !this.#deps.state().memberList.differs(this.#options.memberId),
       '[V4] a diverged member must not send a snapshot',
     );
     const state = this.#deps.state().freeze(this.#options.memberId);
@@ -350,7 +350,7 @@ export class Snapshots {
   *#saveStateIfContradicted(later: StateMachine, from: MemberId): Generator<void, void> {
     const { disk, platform, trace } = this.#deps;
     const own = this.#deps.state();
-    if (own.directory.differs(this.#options.memberId) || this.#deps.isOtherHistory(later)) return;
+    if (own.memberList.differs(this.#options.memberId) || this.#deps.isOtherHistory(later)) return;
 
     const slices = findContradiction(own, later, platform);
     let slice = slices.next();
@@ -426,8 +426,8 @@ export class Snapshots {
   #mayDropLogEarly(): boolean {
     // A restart undoes a flipped bit in memory, unless a snapshot has stored it.
     if (this.#deps.isStateSuspect()) return false;
-    const { directory, appliedIndex } = this.#deps.state();
-    if (directory.timeline === undefined) return true;
+    const { memberList, appliedIndex } = this.#deps.state();
+    if (memberList.timeline === undefined) return true;
     // After a restart, the backup can upload only the entries that follow the snapshot. A member that runs without its
     // backup settings for a while, as in a maintenance script, has uploaded nothing.
     const { neededFrom, recordedUploadIndex } = this.#deps.window;

@@ -28,8 +28,8 @@ export function restoredState(
   raiseRevisionBy: number,
 ): StateMachine {
   if (raiseRevisionBy > 0) saved.store.raiseRevision(raiseRevisionBy);
-  const directory = saved.directory.restored(members, saved.appliedIndex);
-  return new StateMachine(platform, saved.store, directory, restoredPosition(members));
+  const memberList = saved.memberList.restored(members, saved.appliedIndex);
+  return new StateMachine(platform, saved.store, memberList, restoredPosition(members));
 }
 
 /** The position of the restored state in the new log. */

@@ -51,7 +51,7 @@ const NO_COMMAND: AppliedCommand = {
 export class StateMachine {
   readonly #platform: Platform;
   readonly store: Store;
-  readonly directory: MemberList;
+  readonly memberList: MemberList;
   // The position of the last applied entry. Separate fields avoid allocating a `position` object for every entry.
   #index: number;
   #term: number;
@@ -67,12 +67,12 @@ export class StateMachine {
   constructor(
     platform: Platform,
     store: Store = new Store(platform, STORE_OPTIONS),
-    directory: MemberList = new MemberList(),
+    memberList: MemberList = new MemberList(),
     position: SnapshotMetadata = { index: 0, term: 0, config: EMPTY_CONFIG },
   ) {
     this.#platform = platform;
     this.store = store;
-    this.directory = directory;
+    this.memberList = memberList;
     this.#index = position.index;
     this.#term = position.term;
     this.#config = position.config;
@@ -167,14 +167,14 @@ export class StateMachine {
     switch (kind) {
       case 'publication': {
         const publication = decodePublication(data);
-        if (publication !== undefined) this.directory.applyPublication(publication);
+        if (publication !== undefined) this.memberList.applyPublication(publication);
         break;
       }
 
       case 'check-result': {
         const record = decodeCheckResult(data);
         if (record === undefined) break;
-        this.directory.applyCheck(record, this.#config);
+        this.memberList.applyCheck(record, this.#config);
         this.origin = originAfter(this.origin, record);
         break;
       }
@@ -197,7 +197,7 @@ export class StateMachine {
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */
   applyConfig(entry: Entry, config: ConfigState): void {
     this.#advance(entry.index, entry.term, config);
-    this.directory.applyConfigChange(decodeConfigChange(entry.data), config, entry.index);
+    this.memberList.applyConfigChange(decodeConfigChange(entry.data), config, entry.index);
   }
 
   /**
@@ -225,7 +225,7 @@ export class StateMachine {
 
   /** Call this when a member makes a loaded snapshot its state, before it applies an entry. */
   restoreOrigin(self: MemberId, sender: MemberId = self): void {
-    this.origin = originOfLoaded(this.directory.originStamp, this.#index, self, sender);
+    this.origin = originOfLoaded(this.memberList.originStamp, this.#index, self, sender);
   }
 
   /**
@@ -234,7 +234,7 @@ export class StateMachine {
    */
   freeze(holder?: MemberId): FrozenState {
     const stamp = holder === undefined ? undefined : { ...this.origin, holder };
-    return new FrozenState(this.position, this.directory.encode(stamp), this.store.freeze());
+    return new FrozenState(this.position, this.memberList.encode(stamp), this.store.freeze());
   }
 
   static loader(platform: Platform): StateMachineLoader {
@@ -269,11 +269,11 @@ export class FrozenState {
   readonly store: FrozenStore;
   readonly #memberListBytes: Uint8Array;
 
-  constructor(metadata: SnapshotMetadata, directory: Uint8Array, store: FrozenStore) {
+  constructor(metadata: SnapshotMetadata, memberList: Uint8Array, store: FrozenStore) {
     this.metadata = metadata;
-    this.#memberListBytes = directory;
+    this.#memberListBytes = memberList;
     this.store = store;
-    this.bytesEstimate = directory.length + store.bytes;
+    this.bytesEstimate = memberList.length + store.bytes;
   }
 
   /** Starts serialising the state from the beginning. Every call produces the same bytes. */
@@ -345,7 +345,7 @@ export class StateMachineLoader {
   }
 
   finish(position: SnapshotMetadata): StateMachine {
-    const directory = this.#stream.finish();
-    return new StateMachine(this.#platform, this.#store.finish(), directory, position);
+    const memberList = this.#stream.finish();
+    return new StateMachine(this.#platform, this.#store.finish(), memberList, position);
   }
 }

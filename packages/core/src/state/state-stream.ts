@@ -9,13 +9,13 @@ const MEMBER_LIST_LENGTH_BYTES = 4;
  * Encodes the header that precedes the serialised store. Throws a RangeError for a member list that StateStream would
  * refuse.
  */
-export function encodeHead(directory: Uint8Array): Uint8Array {
-  if (directory.length > MEMBER_LIST_BYTES_MAX) {
-    throw new RangeError(`member list is too large: ${directory.length} bytes`);
+export function encodeHead(memberList: Uint8Array): Uint8Array {
+  if (memberList.length > MEMBER_LIST_BYTES_MAX) {
+    throw new RangeError(`member list is too large: ${memberList.length} bytes`);
   }
-  const head = new Uint8Array(MEMBER_LIST_LENGTH_BYTES + directory.length);
-  new DataView(head.buffer).setUint32(0, directory.length, true);
-  head.set(directory, MEMBER_LIST_LENGTH_BYTES);
+  const head = new Uint8Array(MEMBER_LIST_LENGTH_BYTES + memberList.length);
+  new DataView(head.buffer).setUint32(0, memberList.length, true);
+  head.set(memberList, MEMBER_LIST_LENGTH_BYTES);
   return head;
 }
 

@@ -20,7 +20,7 @@ class Node {
   readonly state = {
     appliedIndex: 3,
     config: { ...EMPTY_CONFIG, voters: [1, 2, 3] },
-    directory: MemberList.of([1, 2, 3].map(record)),
+    memberList: MemberList.of([1, 2, 3].map(record)),
   };
   readonly judge: DirectoryIdTracker;
   readonly #unapplied: Entry[] = [];
@@ -52,7 +52,7 @@ class Node {
   }
 
   apply(data: Uint8Array): this {
-    this.state.directory.applyPublication(decodePublication(data) ?? assert.fail('no publication'));
+    this.state.memberList.applyPublication(decodePublication(data) ?? assert.fail('no publication'));
     return this.#applied();
   }
 
@@ -62,23 +62,23 @@ class Node {
   }
 
   setVoters(...voters: readonly number[]): this {
-    const added = voters.filter((id) => this.state.directory.get(id) === undefined).map(record);
+    const added = voters.filter((id) => this.state.memberList.get(id) === undefined).map(record);
     const context = added.length === 0 ? new Uint8Array(0) : Buffer.from(JSON.stringify(added));
     this.state.config = { ...EMPTY_CONFIG, voters: [...voters] };
-    this.state.directory.applyConfigChange({ changes: [], transition: 'auto', context }, this.state.config);
+    this.state.memberList.applyConfigChange({ changes: [], transition: 'auto', context }, this.state.config);
     return this.#applied();
   }
 
   force(voter: number): this {
     this.state.config = { ...EMPTY_CONFIG, voters: [voter] };
     const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
-    this.state.directory.applyConfigChange(change, this.state.config);
+    this.state.memberList.applyConfigChange(change, this.state.config);
     return this.#applied();
   }
 
   /** Every step passes through a snapshot, which must keep what the member knows. */
   #applied(): this {
-    this.state.directory = MemberList.decode(this.state.directory.encode());
+    this.state.memberList = MemberList.decode(this.state.memberList.encode());
     this.state.appliedIndex += 1;
     this.judge.changed();
     return this;

@@ -33,7 +33,7 @@ function cluster(
   const { unstarted = [], toVote = [] } = options;
   const { voters = [1, 2, 3], learners = [], active = [...voters, ...learners], self = 1 } = options;
   const config: ConfigState = { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const directory = new MemberList();
+  const memberList = new MemberList();
   const members = [...voters, ...learners].map((id) => ({
     id,
     name: unstarted.includes(id) ? '' : `node${id}`,
@@ -42,11 +42,11 @@ function cluster(
     instance: `folder${id}`,
     promoteWhenCaughtUp: toVote.includes(id),
   }));
-  directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
+  memberList.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
   const { unreachable = [], stable = active } = options;
   return {
     self,
-    directory,
+    memberList,
     config,
     isActive: (id) => active.includes(id),
     isUnreachable: (id) => unreachable.includes(id),
@@ -184,7 +184,7 @@ describe('planAdd', () => {
 
   it('refuses to enlarge a member list that has reached its size limit', () => {
     const view = cluster({ active: [1, 3] });
-    view.directory.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
+    view.memberList.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
     const grown = [
       planAdd(view, request({}), NEW_ID),
       planAddByUrls(view, { peerUrls: ['http://new:1'], isLearner: true }, NEW_ID, 1),
@@ -281,13 +281,13 @@ describe('planUpdate', () => {
 
 describe('the member list', () => {
   it('derives URLs from the addresses of members that were added by earlier releases', () => {
-    assert.deepEqual(cluster().directory.get(2)?.peerUrls, ['http://host2:1']);
-    assert.deepEqual(cluster().directory.get(2)?.clientUrls, []);
-    assert.deepEqual(MemberList.decode(cluster().directory.encode()).list(), cluster().directory.list());
+    assert.deepEqual(cluster().memberList.get(2)?.peerUrls, ['http://host2:1']);
+    assert.deepEqual(cluster().memberList.get(2)?.clientUrls, []);
+    assert.deepEqual(MemberList.decode(cluster().memberList.encode()).list(), cluster().memberList.list());
   });
 
   it('accepts published URLs as well as bare addresses', () => {
-    const known = cluster().directory;
+    const known = cluster().memberList;
     known.applyPublication({ id: 2, name: 'b', peerAddress: 'new:1', clientAddress: 'new:2' });
     assert.deepEqual(known.get(2)?.peerUrls, ['http://new:1']);
     assert.deepEqual(known.get(2)?.clientUrls, ['http://new:2']);
@@ -297,14 +297,14 @@ describe('the member list', () => {
   });
 
   it('keeps a URL assigned to the first member that claimed it', () => {
-    const known = cluster().directory;
+    const known = cluster().memberList;
     known.applyPublication({ id: 1, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     known.applyPublication({ id: 2, peerAddress: 'new:1', peerUrls: ['http://new:1'] });
     assert.equal(known.get(2)?.peerAddress, 'host2:1');
   });
 
   it('[M4] keeps a member id bound to the first data directory that claimed it', () => {
-    const known = cluster().directory;
+    const known = cluster().memberList;
     known.applyPublication({ id: 2, name: 'thief', clientAddress: 'x:1', instance: 'another directory' });
     assert.equal(known.get(2)?.name, 'node2');
     assert.equal(known.get(2)?.instance, 'folder2');

@@ -18,10 +18,10 @@ function directoryOf(...ids: readonly number[]): MemberList {
     instance: '',
     promoteWhenCaughtUp: false,
   }));
-  const directory = new MemberList();
+  const memberList = new MemberList();
   const config = { ...EMPTY_CONFIG, voters: ids };
-  directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
-  return directory;
+  memberList.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
+  return memberList;
 }
 
 /** Returns a stub member with the given vote, applied index and log contents. */
@@ -30,18 +30,18 @@ function traced(vote: number, applied: number, contents: readonly Uint8Array[], 
   return { core: { vote, log: { applied, entry, lastIndex: contents.length } } };
 }
 
-function startedIn(directory: MemberList, heardOf: readonly number[]): readonly number[] {
-  const { members } = peerViewOf(own, directory, heardOf, 2);
+function startedIn(memberList: MemberList, heardOf: readonly number[]): readonly number[] {
+  const { members } = peerViewOf(own, memberList, heardOf, 2);
   return members.filter(({ isStarted }) => isStarted).map(({ id }) => id);
 }
 
 describe('detecting started members', () => {
   it('a member counts as started when the member list has its client URLs', () => {
-    const directory = directoryOf(1, 2, 3);
-    assert.deepEqual(startedIn(directory, []), []);
-    directory.applyPublication({ id: 2, instance: 'folder' });
-    directory.applyPublication({ id: 3, clientUrls: ['http://host:3'] });
-    assert.deepEqual(startedIn(directory, []), [2, 3]);
+    const memberList = directoryOf(1, 2, 3);
+    assert.deepEqual(startedIn(memberList, []), []);
+    memberList.applyPublication({ id: 2, instance: 'folder' });
+    memberList.applyPublication({ id: 3, clientUrls: ['http://host:3'] });
+    assert.deepEqual(startedIn(memberList, []), [2, 3]);
   });
 
   it('a member counts as started when a message from it has been received', () => {

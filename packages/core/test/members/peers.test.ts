@@ -8,7 +8,7 @@ import { Peers } from '../../src/members/peers.js';
 
 const config = { ...EMPTY_CONFIG, voters: [1, 2, 3] };
 
-function peersOf(directory: MemberList): { peers: Peers; dialled: () => readonly PeerAddress[] } {
+function peersOf(memberList: MemberList): { peers: Peers; dialled: () => readonly PeerAddress[] } {
   let dialled: readonly PeerAddress[] = [];
   const network = {
     setPeers: (given: readonly PeerAddress[]) => void (dialled = given),
@@ -16,7 +16,7 @@ function peersOf(directory: MemberList): { peers: Peers; dialled: () => readonly
     flush: () => {},
   };
   const peers = new Peers(1, { network, clock: { nowMs: () => 0 } }, [], 10);
-  peers.update(directory, config, 0);
+  peers.update(memberList, config, 0);
   return { peers, dialled: () => dialled };
 }
 
@@ -65,15 +65,15 @@ describe('addresses announced by members', () => {
 
 describe('addresses reported by peers', () => {
   it('a disconnected member is dialled at the address that a peer reports for it', () => {
-    const directory = directoryAt('host');
-    const { peers, dialled } = peersOf(directory);
+    const memberList = directoryAt('host');
+    const { peers, dialled } = peersOf(memberList);
     peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });
     const said = [2, 3, 4].map((id) => ({ id, address: `moved:${id}` }));
     assert.deepEqual(
       said.map((peer) => peers.learnAddress(peer)),
       [false, true, true],
     );
-    peers.update(directory, config, 0);
+    peers.update(memberList, config, 0);
     assert.deepEqual(dialled(), [
       { id: 2, address: 'host:2' },
       { id: 3, address: 'moved:3' },

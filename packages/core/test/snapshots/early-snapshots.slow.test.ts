@@ -55,7 +55,7 @@ test('raising `snapshotLogBytesMin` also postpones early snapshots', () => {
 
 test('no early snapshot is taken until the log has been backed up', () => {
   const { replica, empty, taken } = filled();
-  replica.state.directory.applyPublication({ id: 0, timeline: { id: '0123456789abcdef' } });
+  replica.state.memberList.applyPublication({ id: 0, timeline: { id: '0123456789abcdef' } });
   empty();
   assert.equal(taken(), 0);
   replica.window.neededFrom = replica.state.appliedIndex - 1;

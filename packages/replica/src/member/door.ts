@@ -167,13 +167,13 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   instances(): string[] {
-    const { directory } = this.#replica.state;
-    const present = directory.list().map(({ instance }) => directoryIdOf(instance));
+    const { memberList } = this.#replica.state;
+    const present = memberList.list().map(({ instance }) => directoryIdOf(instance));
 
     // An operator may replace every member while a watch is connected, and the watch must recognize the cluster when it
     // reconnects. Only a cluster whose id can repeat records its first voters. Any other is known by its id.
-    const { firstVoters } = directory;
-    const removed = firstVoters.filter(({ id }) => directory.isRemoved(id)).map(({ mark }) => mark);
+    const { firstVoters } = memberList;
+    const removed = firstVoters.filter(({ id }) => memberList.isRemoved(id)).map(({ mark }) => mark);
     const lasting = firstVoters.length === 0 ? [this.header.clusterId] : removed;
     return [...present, ...lasting].flatMap((id) => id?.toString(16) ?? []);
   }
@@ -258,14 +258,14 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   isRemoved(): boolean {
-    return this.#replica.state.directory.isRemoved(this.header.memberId);
+    return this.#replica.state.memberList.isRemoved(this.header.memberId);
   }
 
   awaitsPromotion(): boolean {
-    const { directory } = this.#replica.state;
+    const { memberList } = this.#replica.state;
     const { memberId } = this.header;
     // A member that has yet to apply its own addition cannot know that it is to stay a learner.
-    return this.isLearner() && (directory.get(memberId)?.promoteWhenCaughtUp ?? !directory.isRemoved(memberId));
+    return this.isLearner() && (memberList.get(memberId)?.promoteWhenCaughtUp ?? !memberList.isRemoved(memberId));
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
@@ -353,7 +353,7 @@ function rethrow(error: unknown): never {
  */
 export function backupOf(
   ids: ClusterAndMemberIds,
-  { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+  { position, memberList, store }: Pick<StateMachine, 'position' | 'memberList' | 'store'>,
   encode: StateEncoder = encodeBackup,
 ): StateSnapshot {
   const view = store.freeze();
@@ -361,7 +361,7 @@ export function backupOf(
   const derived = createHash('sha256').update(`backup at ${position.index}:`).update(tokenKey).digest();
   // An empty key stays empty, because it shows that authentication has never been enabled.
   if (tokenKey.length > 0) view.replaceTokenKey(derived);
-  const state = new FrozenState(position, directory.encode(), view);
+  const state = new FrozenState(position, memberList.encode(), view);
   return streamState(state, encode(ids, state));
 }
 

@@ -43,7 +43,7 @@ const RESTORE_ADVICE =
 export function rescue(state: StateMachine, member: RescuedMember): string {
   const { dir, memberId, name, peerAddress, startIndex } = member;
   const isAlone = state.config.voters.every((id) => id === memberId);
-  const peerUrls = state.directory.get(memberId)?.peerUrls?.join() || `http://${peerAddress}`;
+  const peerUrls = state.memberList.get(memberId)?.peerUrls?.join() || `http://${peerAddress}`;
   const flags = [
     '--data-dir',
     dir,

@@ -54,7 +54,7 @@ export interface Config
   readonly addressFromPeer?: { readonly host: string; readonly port: number };
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
-  readonly requestTimeoutMs: number;
+  readonly httpTimeoutMs: number;
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly keysMax: number;
@@ -139,7 +139,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
       'pending disk operations get at least 2s regardless of this value',
     { default: 5000, etcd: 'ignored' },
   ),
-  requestTimeoutMs: setting(
+  httpTimeoutMs: setting(
     'ROUTER_REQUEST_TIMEOUT',
     duration(1, HOUR_MS),
     'request timeout; requests that take longer fail with HTTP 504',
@@ -182,7 +182,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftAddress: setting(
     'QUORATE_PEER_LISTEN',
     address(1),
-    'address to listen on for traffic from other members; if unset, the member runs standalone',
+    'address to listen on for traffic from other members; if unset, the member runs alone',
     {
       secondName: 'SERVICE_RAFT_ADDR',
       required: 'raft',

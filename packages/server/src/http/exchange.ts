@@ -20,7 +20,7 @@ const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 export interface ExchangeDependencies {
   readonly bodyBytesMax: number;
   /** Request timeout in milliseconds. Also bounds how long the body may keep arriving after the response. */
-  readonly requestTimeoutMs: number;
+  readonly httpTimeoutMs: number;
   readonly closing: boolean;
   /** Whether the API needs a request's body in order to respond. */
   readsBody(method: string, path: string): boolean;
@@ -158,7 +158,7 @@ export class NodeExchange implements Exchange {
     if (cutOff) this.#linger(body);
     else {
       endAndChargeUnread(outgoing, body);
-      if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#deps.requestTimeoutMs);
+      if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#deps.httpTimeoutMs);
     }
 
     this.#deps.onEnd(this, response.status, response);

@@ -44,8 +44,8 @@ export type ExchangeListener = (exchange: Exchange, response: HttpResponse | und
 export interface HttpServerOptions {
   readonly bodyBytesMax: number;
   /** Request timeout in milliseconds. A request that times out gets status 504. */
-  readonly requestTimeoutMs: number;
-  /** Timeout for write requests in milliseconds, capped at `requestTimeoutMs`. */
+  readonly httpTimeoutMs: number;
+  /** Timeout for write requests in milliseconds, capped at `httpTimeoutMs`. */
   readonly writeTimeoutMs: number;
   /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
@@ -120,7 +120,7 @@ export class HttpServer implements ConnectionsDependencies {
   bodyBytesMax: number;
   /** Reserves memory and connection slots in the budget. @internal */
   readonly claims: HttpReservations;
-  readonly requestTimeoutMs: number;
+  readonly httpTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly idleMs: number;
   closing = false;
@@ -143,10 +143,10 @@ export class HttpServer implements ConnectionsDependencies {
     this.#handler = handler;
     this.#options = options;
     this.bodyBytesMax = options.bodyBytesMax;
-    const { budget = new Budget({ ...options, receiveTimeoutMs: options.requestTimeoutMs }) } = options;
+    const { budget = new Budget({ ...options, receiveTimeoutMs: options.httpTimeoutMs }) } = options;
     this.claims = new HttpReservations(budget, options.isMember);
 
-    this.requestTimeoutMs = options.requestTimeoutMs;
+    this.httpTimeoutMs = options.httpTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
 
@@ -154,8 +154,8 @@ export class HttpServer implements ConnectionsDependencies {
     this.#hosts = new OwnHosts(hosts, () => handler.advertisedAddresses());
     this.#earlyResponses = new EarlyResponses(origins, this.#hosts, options.onForeign);
 
-    this.#readDeadlines = new Deadlines(options.requestTimeoutMs, monotonicMs);
-    this.#writeDeadlines = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
+    this.#readDeadlines = new Deadlines(options.httpTimeoutMs, monotonicMs);
+    this.#writeDeadlines = new Deadlines(Math.min(options.httpTimeoutMs, options.writeTimeoutMs), monotonicMs);
     this.#connections = new HttpConnections(this, options.http2);
     this.#connections.server.on('connection', (socket) => this.#onConnection(socket, this.#firstListenerRules));
   }

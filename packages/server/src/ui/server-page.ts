@@ -47,7 +47,7 @@ export function serverPage(parts: ServerPageDependencies): PageHandler {
     frameAncestors: config.uiFrameAncestors,
     hosts: new OwnHosts(config.hosts, () => api.advertisedAddresses()),
     hostsSetting: 'QUORATE_HTTP_HOSTS',
-    timeoutMs: config.requestTimeoutMs,
+    timeoutMs: config.httpTimeoutMs,
     onForeign: users.audit && auditForbiddenOrigins(users.audit),
     onFault,
   });

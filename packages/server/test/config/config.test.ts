@@ -165,7 +165,7 @@ test('the example env file is parsed correctly, and omitted settings get their d
   const config = accepted();
   assert.equal(config.serverAddress, 'localhost:8889');
   assert.equal(config.shutdownTimeoutMs, 5000);
-  assert.equal(config.requestTimeoutMs, 30_000);
+  assert.equal(config.httpTimeoutMs, 30_000);
   assert.deepEqual([config.keyBytesMax, config.valueBytesMax, config.keysMax], [100, 200, 1000]);
   assert.equal(config.raftLeader, false);
   assert.equal(config.raftStoreDir, './node2');
@@ -182,16 +182,16 @@ test('the example env file is parsed correctly, and omitted settings get their d
 test('the order of precedence is flags, environment, env file, defaults', () => {
   const file = `${SEED_FILE}SERVICE_RAFT_TIMEOUT=1s\nSERVER_SHUTDOWN_TIMEOUT=1s\nROUTER_REQUEST_TIMEOUT=1s\n`;
   const env = { SERVER_SHUTDOWN_TIMEOUT: '2s', ROUTER_REQUEST_TIMEOUT: '2s' };
-  const result = parse({ file, env, flags: { requestTimeoutMs: '3s' } });
+  const result = parse({ file, env, flags: { httpTimeoutMs: '3s' } });
   assert.ok(result.ok);
   assert.deepEqual(
-    [result.config.raftTimeoutMs, result.config.shutdownTimeoutMs, result.config.requestTimeoutMs],
+    [result.config.raftTimeoutMs, result.config.shutdownTimeoutMs, result.config.httpTimeoutMs],
     [1000, 2000, 3000],
   );
   const origins = new Map(result.entries.map((entry) => [entry.key, entry.origin]));
   assert.equal(origins.get('raftTimeoutMs'), '.env');
   assert.equal(origins.get('shutdownTimeoutMs'), 'environment');
-  assert.equal(origins.get('requestTimeoutMs'), 'flag --router-request-timeout');
+  assert.equal(origins.get('httpTimeoutMs'), 'flag --router-request-timeout');
   assert.equal(origins.get('keysMax'), '.env');
   assert.equal(origins.get('debug'), 'default');
   assert.equal(origins.get('advertiseAddress'), 'from QUORATE_LISTEN');
@@ -240,8 +240,8 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['raftAddress', 'localhost:0', 'a port from 1 to 65535'],
   ['shutdownTimeoutMs', '5', 'a duration from 0s to 1h, written like 500ms, 5s or 1m30s'],
   ['shutdownTimeoutMs', '-1s', 'a duration'],
-  ['requestTimeoutMs', '5 s', 'a duration'],
-  ['requestTimeoutMs', '25h', 'to 1h'],
+  ['httpTimeoutMs', '5 s', 'a duration'],
+  ['httpTimeoutMs', '25h', 'to 1h'],
   ['keyBytesMax', '0', 'a size from 1 '],
   ['keyBytesMax', '1e3', 'a size'],
   ['valueBytesMax', '-1', 'a size from 0'],

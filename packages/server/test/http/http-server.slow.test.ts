@@ -154,7 +154,7 @@ test('GET and DELETE do not wait for a body', async (t) => {
 
 test('a 504 timeout reports an unknown outcome for a write, but not for a read', async (t) => {
   const pass = stopClock(t);
-  const { address, member, observed } = await run(t, { requestTimeoutMs: 60_000, writeTimeoutMs: 20 });
+  const { address, member, observed } = await run(t, { httpTimeoutMs: 60_000, writeTimeoutMs: 20 });
   member.failureMode = 'slow';
   const write = await RawConnection.open(address);
   write.write(post('{"key":"a","value":"b"}'));
@@ -165,7 +165,7 @@ test('a 504 timeout reports an unknown outcome for a write, but not for a read',
     /^HTTP\/1\.1 504 [^]*outcome unknown: the write may or may not have been applied\n$/,
   );
   member.release();
-  const { address: quick, member: other } = await run(t, { requestTimeoutMs: 20 });
+  const { address: quick, member: other } = await run(t, { httpTimeoutMs: 20 });
   other.failureMode = 'slow';
   const read = await RawConnection.open(quick);
   read.write(get('/key/a'));
@@ -182,7 +182,7 @@ test('a 504 timeout reports an unknown outcome for a write, but not for a read',
 
 test('the /cluster/check endpoint is exempt from the request timeout', async (t) => {
   const pass = stopClock(t);
-  const { address, member } = await run(t, { requestTimeoutMs: 20, writeTimeoutMs: 20 });
+  const { address, member } = await run(t, { httpTimeoutMs: 20, writeTimeoutMs: 20 });
   const finishes: (() => void)[] = [];
   const check = (): Promise<unknown> => new Promise((resolve) => finishes.push(() => resolve({ result: 'equal' })));
   Object.assign(member.cluster, { check });
@@ -196,7 +196,7 @@ test('the /cluster/check endpoint is exempt from the request timeout', async (t)
 
 test('the server stops waiting for a request body when the request times out', async (t) => {
   const pass = stopClock(t);
-  const { address, slowPathRequests: ordinary } = await run(t, { requestTimeoutMs: 20 });
+  const { address, slowPathRequests: ordinary } = await run(t, { httpTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
   await waitFor(() => ordinary.length === 1);
@@ -290,7 +290,7 @@ test('an absolute request URL from a proxy is routed by its path', async (t) => 
 
 test('a connection is closed if the client never finishes the body of an already answered request', async (t) => {
   const pass = stopClock(t);
-  const { address } = await run(t, { requestTimeoutMs: 30 });
+  const { address } = await run(t, { httpTimeoutMs: 30 });
   const connection = await RawConnection.open(address);
   connection.write('GET /hello HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nx');
   await connection.until(/world!/);

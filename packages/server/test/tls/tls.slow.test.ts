@@ -42,7 +42,7 @@ async function secured(
   };
   const server = new HttpServer(handler, {
     bodyBytesMax: 2048,
-    requestTimeoutMs: 30_000,
+    httpTimeoutMs: 30_000,
     writeTimeoutMs: 30_000,
     requestsMax: 100,
     connectionsMax: 100,

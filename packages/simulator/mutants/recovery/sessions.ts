@@ -75,8 +75,8 @@ export const sessions: readonly Mutant[] = [
     inNumbering("return this.isOutcomeUnknown ? 'unknown' : 'fail';", "return 'fail';"),
   ),
   mutant(
-    'repeats-without-ticket',
-    'numbering: a write without a ticket is repeated after a lost response',
+    'repeats-without-request-id',
+    'numbering: a write without a request id is repeated after a lost response',
     inNumbering('session !== undefined && failure.isTransient', 'failure.isTransient'),
   ),
   mutant(
@@ -85,8 +85,8 @@ export const sessions: readonly Mutant[] = [
     inNumbering("if (this.isOutcomeUnknown)\n            return 'unknown';", ''),
   ),
   mutant(
-    'drops-ticket-in-doubt',
-    'numbering: a write that may have been applied goes without its ticket to a member that takes none',
+    'drops-request-id-in-doubt',
+    'numbering: a write that may have been applied goes without its request id to a member that takes none',
     inNumbering("return this.isDeduplicated ? 'retry' : 'unknown';", ';'),
   ),
   mutant(

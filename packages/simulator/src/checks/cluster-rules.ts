@@ -301,7 +301,7 @@ export class ClusterRules {
    */
   #checkWriteUnique({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !containsCommand(data)) return;
-    const { operation, ticket: requestId } = decodeCommand(this.#platform, data);
+    const { operation, requestId } = decodeCommand(this.#platform, data);
     const { kind } = operation;
     if ((kind !== 'put' && kind !== 'txn') || requestId !== undefined) return;
     const beginning = this.#platform.latin1(data, 0, Math.min(data.length, FINGERPRINT_BYTES));
@@ -311,9 +311,9 @@ export class ClusterRules {
   #checkPosition(id: MemberId, { state, snapshots }: Replica): void {
     this.onStateAdvanced(id, state);
 
-    const { position, store, directory } = state;
-    if (directory.check?.result === 'different' && !this.statesMayDiffer) {
-      violated('equal hashes', JSON.stringify(directory.check));
+    const { position, store, memberList } = state;
+    if (memberList.check?.result === 'different' && !this.statesMayDiffer) {
+      violated('equal hashes', JSON.stringify(memberList.check));
     }
     if (snapshots.hasFormerState && !this.statesMayDiffer) {
       violated('equal hashes', `the state of member ${id} does not match a snapshot`);

@@ -64,7 +64,7 @@ const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 const REQUEST_ID_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
-function versionOf({ operation, author, ticket: requestId }: Command): number {
+function versionOf({ operation, author, requestId }: Command): number {
   if (hasUpdateField('bounds', operation)) return SINCE.boundedIncrements;
   if (requestId !== undefined) return SINCE.sessions;
   if (hasUpdateField('tokens', operation)) return SINCE.tokenBuckets;
@@ -94,7 +94,7 @@ export function encodeCommand(platform: Platform, command: Command): Uint8Array 
 
 /** The author is written after the operation, so that the timestamp of a lease operation stays at its fixed offset. */
 function encode(platform: Platform, command: Command): Uint8Array {
-  const { operation, limits, author, ticket: requestId, timeMs = 0 } = command;
+  const { operation, limits, author, requestId, timeMs = 0 } = command;
   checkLimits(command);
 
   const isLimited = limits !== undefined;
@@ -157,7 +157,7 @@ export function hasRequestId(command: Uint8Array): boolean {
 
 /** Returns the length that an encoded command would have without its request id. */
 export function bytesWithoutRequestId(platform: Platform, data: Uint8Array): number {
-  const requestId = tryDecodeCommand(platform, data)?.ticket;
+  const requestId = tryDecodeCommand(platform, data)?.requestId;
   if (requestId === undefined) return data.length;
   const writer = new ByteWriter(platform, REQUEST_ID_BYTES_MAX);
   writeRequestId(writer, requestId);
@@ -270,7 +270,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const command: { -readonly [Field in keyof Command]: Command[Field] } = { operation, limits };
   if (author !== undefined) command.author = author;
   if (timeMs !== undefined) command.timeMs = timeMs;
-  if (requestId !== undefined) command.ticket = requestId;
+  if (requestId !== undefined) command.requestId = requestId;
 
   checkLimits(command);
   if (versionOf(command) !== version) {

@@ -68,7 +68,7 @@ export class PlainPutReader {
       ignoreLease: false,
       update,
     };
-    return { operation, limits: undefined, author, timeMs, ticket: requestId };
+    return { operation, limits: undefined, author, timeMs, requestId };
   }
 
   /** Returns the offset of the skipped bytes. */

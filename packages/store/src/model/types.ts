@@ -316,7 +316,7 @@ export interface Command {
    */
   readonly timeMs?: number | undefined;
   /** The request id, which makes the store apply the command only once (write/sessions.ts). @internal */
-  readonly ticket?: RequestId | undefined;
+  readonly requestId?: RequestId | undefined;
 }
 
 export interface PutResponse {

@@ -67,7 +67,7 @@ export class Deduplicator {
   }
 
   /** Whether the command repeats one that has been applied, so that it adds nothing to the store. */
-  isDuplicate({ author, ticket: requestId }: Command): boolean {
+  isDuplicate({ author, requestId }: Command): boolean {
     return requestId !== undefined && this.sessions.has(this.#userOf(author), requestId);
   }
 

@@ -13,7 +13,7 @@ import {
 } from '../../src/index.js';
 
 const NOW_MS = 1_800_000_000_000;
-const TICKET = { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7 };
+const REQUEST_ID = { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7 };
 
 function take(key: string) {
   return put(key, '-1', { update: { computation: 'increment', ttlMs: 0, bounds: { min: 0, max: 9 } } });
@@ -28,7 +28,7 @@ test('an out-of-bounds increment rolls back its transaction, and a retry returns
   store.raiseClusterVersion(9);
   store.dates.record(NOW_MS / 1000, store);
   store.apply(commandOf(put('full', '1')));
-  const sale = { ...commandOf(txn([], [put('order', ''), take('full'), take('empty')])), ticket: TICKET };
+  const sale = { ...commandOf(txn([], [put('order', ''), take('full'), take('empty')])), requestId: REQUEST_ID };
   const refusal = { response: { kind: 'error', code: 'out-of-bounds', position: 1, isFinal: true }, events: [] };
   assert.deepEqual(store.apply(sale), refusal);
   assert.deepEqual([store.revision, store.keyCount, text(store.get('full')?.value ?? Uint8Array.of())], [2, 1, '1']);
@@ -43,11 +43,16 @@ test('a command with a bounded increment in a nested transaction is encoded as v
   const author = { user: 'anna', revision: 1 };
   const bytes = withAuthor(
     platform,
-    withRequestId(platform, encodeCommand(platform, commandOf(operation)), TICKET),
+    withRequestId(platform, encodeCommand(platform, commandOf(operation)), REQUEST_ID),
     author,
   );
   assert.deepEqual([bytes[0], stampTime(bytes, 17)], [9, true]);
   // The entry with a member's addresses begins with this byte.
   assert.equal(stampTime(Uint8Array.of(0xfe, ...bytes.subarray(1)), 17), false);
-  assert.deepEqual(decodeCommand(platform, bytes), { ...commandOf(operation), author, ticket: TICKET, timeMs: 17 });
+  assert.deepEqual(decodeCommand(platform, bytes), {
+    ...commandOf(operation),
+    author,
+    requestId: REQUEST_ID,
+    timeMs: 17,
+  });
 });

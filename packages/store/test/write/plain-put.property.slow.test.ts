@@ -17,7 +17,7 @@ import {
 const NOW_MS = 1_800_000_000_000;
 const key = fc.constantFrom('a', 'b', 'c', 'd', 'k'.repeat(200), '');
 const lease = fc.bigInt(1n, 12n);
-const ticket = fc
+const requestId = fc
   .record({
     session: fc.nat(1),
     sinceMs: fc.constantFrom(NOW_MS, NOW_MS, NOW_MS, 0),
@@ -41,7 +41,7 @@ const plainPut: fc.Arbitrary<Command> = fc
     ttlMs: fc.constantFrom(0, 0, 0, 5, 60_000, 2 ** 53 - 1),
     id: lease,
     timeMs: fc.nat(100),
-    ticket: fc.option(ticket, { nil: undefined, freq: 3 }),
+    requestId: fc.option(requestId, { nil: undefined, freq: 3 }),
     author,
   })
   .map(({ name, value, returnPrevious, ttlMs, id, timeMs, ...rest }) => {
@@ -112,7 +112,7 @@ test('the fast path and the general path give the same results, events and state
   assert.equal(
     taken.size,
     3 * 2 * 2 * 2,
-    'each kind of author, with and without a ticket, a TTL and the previous pair',
+    'each kind of author, with and without a request id, a TTL and the previous pair',
   );
   fc.assert(property, { numRuns: rounds(150) });
 });

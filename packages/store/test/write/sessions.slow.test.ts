@@ -38,13 +38,13 @@ function newStore(): Store {
   return store;
 }
 
-function ticketOf(fields: Partial<RequestId> = {}): RequestId {
+function requestIdOf(fields: Partial<RequestId> = {}): RequestId {
   return { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7, ...fields };
 }
 
 function send(store: Store, operation: Command['operation'], fields?: Partial<RequestId>, user?: string): Response {
   const author = user === undefined ? undefined : { user, revision: store.auth.revision };
-  return store.apply({ operation, limits: undefined, ticket: ticketOf(fields), author }).response;
+  return store.apply({ operation, limits: undefined, requestId: requestIdOf(fields), author }).response;
 }
 
 const countOf = (store: Store): string => text(store.get('count')?.value ?? bytes('0'));
@@ -65,7 +65,7 @@ test('a retried write returns the original result and is not applied again', () 
   const first = send(store, INCREMENT);
   send(store, INCREMENT, { number: 1 });
   for (const member of [store, copyOf(store)]) {
-    const { response, events } = member.apply({ operation: INCREMENT, limits: undefined, ticket: ticketOf() });
+    const { response, events } = member.apply({ operation: INCREMENT, limits: undefined, requestId: requestIdOf() });
     assert.deepEqual([encoded(response), events], [encoded(first), []]);
     assert.deepEqual([countOf(member), member.revision, member.keyCount], ['2', 3, 1]);
   }
@@ -202,13 +202,13 @@ test('cluster version 6 uses the snapshot format that release 0.6.0 can read', (
 
 test('an encoded command can still be timestamped after a request id is added', () => {
   const property = fc.property(anyCommand, (command) => {
-    const [ticket, author] = [ticketOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
+    const [requestId, author] = [requestIdOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
     const plain = encodeCommand(platform, command);
-    const numbered = withAuthor(platform, withRequestId(platform, plain, ticket), author);
-    assert.deepEqual([...numbered], [...encodeCommand(platform, { ...command, ticket, author })]);
+    const numbered = withAuthor(platform, withRequestId(platform, plain, requestId), author);
+    assert.deepEqual([...numbered], [...encodeCommand(platform, { ...command, requestId, author })]);
     assert.equal(hasTimestamp(numbered), hasTimestamp(plain));
     stampTime(numbered, 99);
-    const stamped = encodeCommand(platform, { ...(atTime(command, 99) ?? command), ticket, author });
+    const stamped = encodeCommand(platform, { ...(atTime(command, 99) ?? command), requestId, author });
     assert.deepEqual(decodeCommand(platform, numbered), decodeCommand(platform, stamped));
   });
   fc.assert(property, { numRuns: rounds(300) });
@@ -219,7 +219,7 @@ test('request ids do not change results, and all members keep identical session 
     const [plain, asked] = [newStore(), newStore()];
     let follower = newStore();
     for (const [number, [command, event]] of steps.entries()) {
-      const numbered = { ...command, ticket: ticketOf({ number }) };
+      const numbered = { ...command, requestId: requestIdOf({ number }) };
       const expected = plain.apply(command).response;
       const first = asked.apply(numbered, 1000, true).response;
       assert.deepEqual(encoded(first), encoded(expected.kind === 'error' ? { ...expected, isFinal: true } : expected));

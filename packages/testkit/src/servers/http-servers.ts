@@ -21,7 +21,7 @@ export async function run(t: TestContext, options: Partial<HttpServerOptions> = 
   const slowPathRequests: string[] = [];
   const server = new HttpServer(new HttpApi(member, { limits: LIMITS, version: {} }), {
     bodyBytesMax: 2048,
-    requestTimeoutMs: 30_000,
+    httpTimeoutMs: 30_000,
     writeTimeoutMs: 30_000,
     requestsMax: 100,
     connectionsMax: 100,

@@ -154,7 +154,7 @@ export const readOnlyTxn: Check<TxnOperation> = (name, value) => {
   throw invalidArgument(`${name} must be read-only: use execute() for a transaction that can write`);
 };
 
-const command: Check<Command> = checks.record<Omit<Command, 'author' | 'ticket'>>({
+const command: Check<Command> = checks.record<Omit<Command, 'author' | 'requestId'>>({
   operation: operationOf<AnyOperation & Command['operation']>(
     'put',
     'delete',

@@ -31,7 +31,7 @@ export async function prepareBackup(
 
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
-    const location = replica?.state.directory.places.find(({ url }) => url === destination);
+    const location = replica?.state.memberList.places.find(({ url }) => url === destination);
     const { generation } = lastSeen.seen;
     return location === undefined ? generation : Math.max(location.generation, generation ?? 0);
   };

@@ -61,7 +61,7 @@ export async function refuseCopy(booted: BootResult, member: StartingMember): Pr
 }
 
 function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAddress }: StartingMember): () => void {
-  const { directory } = recovered.state;
+  const { memberList } = recovered.state;
   const file = join(dir, LAST_START_FILE);
   const last = readLastStart(file);
   // Without birth times, Node.js may report the time of the last change, which the lock file has just renewed.
@@ -73,9 +73,9 @@ function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAd
   };
 
   // The log has the new address if the cluster was told of the move before the copy was made.
-  const listed = directory.get(identity.memberId)?.peerAddress ?? peerAddress;
+  const listed = memberList.get(identity.memberId)?.peerAddress ?? peerAddress;
   const hasMoved = last !== undefined && peerAddress !== last.peerAddress && peerAddress !== listed;
-  if (hasMoved && directory.list().length > 1 && !isSameDirectory(last, now)) {
+  if (hasMoved && memberList.list().length > 1 && !isSameDirectory(last, now)) {
     const message =
       `this data directory is a copy of the one with which member ${identity.name} ran at ${last.peerAddress}, and may ` +
       `lack acknowledged writes. To move the member, delete ${file}, but only if the original has not run since you ` +
@@ -106,11 +106,11 @@ function isSameDirectory(one: LastStart, other: LastStart): boolean {
 /** Rejects if this member already runs at the address in its log. */
 async function refuseSecondProcess({ identity, recovered }: BootResult, member: StartingMember): Promise<void> {
   const { dir, listen, peerAddress, transport } = member;
-  const { directory } = recovered.state;
+  const { memberList } = recovered.state;
   const file = join(dir, COPY_FILE);
-  const listed = directory.get(identity.memberId)?.peerAddress;
+  const listed = memberList.get(identity.memberId)?.peerAddress;
   // A sole member dials nobody, so its copy is a store of its own. That includes a start with `forceNewCluster`.
-  if (directory.list().length <= 1) return rmSync(file, { force: true });
+  if (memberList.list().length <= 1) return rmSync(file, { force: true });
   if (!listed || listen === undefined || listen === listed) return;
 
   const refusal = (original: string, advice = ''): Error => {
@@ -118,7 +118,7 @@ async function refuseSecondProcess({ identity, recovered }: BootResult, member: 
     return new QuorateError('data-folder', 'rejected', `${finding}. ${COPY_ADVICE}${advice}`);
   };
   if (!existsSync(file)) {
-    if (transport.schemes !== undefined) transport.schemes.currentMembers = () => directory.list();
+    if (transport.schemes !== undefined) transport.schemes.currentMembers = () => memberList.list();
     const timeoutMs = peerAddress === listed ? TIMEOUT_MS.unmoved : TIMEOUT_MS.moved;
     const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport, CONNECT_MS)
       .then(decodePeerView)

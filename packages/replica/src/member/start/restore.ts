@@ -151,14 +151,14 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
 export async function restoreState(
   options: Omit<RestoreOptions, 'source' | 'bumpRevision' | 'requireDigest'>,
   ids: SnapshotHeader['ids'],
-  { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+  { position, memberList, store }: Pick<StateMachine, 'position' | 'memberList' | 'store'>,
   progress: (bytes: number) => void,
 ): Promise<Pick<RestoreResult, 'clusterId' | 'memberId'>> {
   const plan = planRestore({ ...options, source: [] });
   const output = new ChunkBuffer();
   const target = new RestoreTarget(plan, () => ({ ids, metadata: position }));
 
-  const members = directory.restored(plan.members, position.index);
+  const members = memberList.restored(plan.members, position.index);
   const state = new FrozenState(position, members.encode(), store.freeze());
   const chunks = state.chunks();
   const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);

@@ -47,7 +47,7 @@ export interface CallContext extends Requester {
    * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of
    * REQUEST_ID_PATHS, which must pass it to the store.
    */
-  readonly ticket?: WireRequestId | undefined;
+  readonly requestId?: WireRequestId | undefined;
   /**
    * The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit.
    */
@@ -98,7 +98,7 @@ export interface Reply<Response> {
 
 /** A unary call for a handler that works on encoded messages. */
 export interface DirectCall
-  extends Pick<CallContext, 'metadata' | 'authorization' | 'certificateName' | 'address' | 'ticket'>,
+  extends Pick<CallContext, 'metadata' | 'authorization' | 'certificateName' | 'address' | 'requestId'>,
     Omit<Reply<unknown>, 'list'> {
   /**
    * The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads

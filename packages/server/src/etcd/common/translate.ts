@@ -73,7 +73,7 @@ export function rangeOperation(request: RangeRequest): RangeOperation {
 }
 
 /** Like rangeOperation(), for a read outside a transaction. */
-export function standaloneRangeOperation(request: RangeRequest): RangeOperation {
+export function loneRangeOperation(request: RangeRequest): RangeOperation {
   return withExclusionPrefixes(rangeOperation(request), request.unlessUnder, requests.keyOf);
 }
 

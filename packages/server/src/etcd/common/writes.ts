@@ -14,7 +14,7 @@ import type { CallContext, Reply, RpcFailure } from './service.js';
 const REQUEST_IDS_UNSUPPORTED: RpcFailure = {
   code: GRPC_CODES.UNIMPLEMENTED,
   refusal: 'Unimplemented',
-  message: `etcdserver: a ticket needs cluster version ${SINCE.sessions}`,
+  message: `etcdserver: a request id needs cluster version ${SINCE.sessions}`,
 };
 
 function sessionLostFailure({ door }: EtcdDependencies): RpcFailure {
@@ -42,7 +42,7 @@ export function refusedWriteFailure(
 export function executeWrite(
   deps: EtcdDependencies,
   operation: Command['operation'],
-  { ticket: requestId }: CallContext,
+  { requestId }: CallContext,
   reply: Pick<Reply<never>, 'fail'>,
   applied: (response: Exclude<Response, { kind: 'error' }>) => void,
   long?: LongListener,
@@ -50,7 +50,7 @@ export function executeWrite(
   const failure = requestIdFailure(deps, requestId);
   if (failure !== undefined) return reply.fail(failure);
   deps.door.execute(
-    { operation, limits: undefined, ticket: requestId },
+    { operation, limits: undefined, requestId },
     (result) => {
       if (!result.ok) reply.fail(writeFailure(result));
       else if (result.value.kind === 'error') reply.fail(refusedWriteFailure(deps, result.value));

@@ -134,7 +134,7 @@ function reservationOf(call: UnaryCall | StreamCall): Reservation | undefined {
 
 class GrpcContext implements CallContext {
   readonly requestBytes: number;
-  readonly ticket: WireRequestId | undefined;
+  readonly requestId: WireRequestId | undefined;
   readonly #call: UnaryCall | StreamCall;
   #onCancel: (() => void) | undefined;
   #onEnd: (() => void) | undefined;
@@ -143,7 +143,7 @@ class GrpcContext implements CallContext {
   constructor(call: UnaryCall | StreamCall, requestBytes: number, requestId?: WireRequestId) {
     this.#call = call;
     this.requestBytes = requestBytes;
-    this.ticket = requestId;
+    this.requestId = requestId;
   }
 
   metadata(name: string): string | undefined {
@@ -219,7 +219,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails
   subject: RequestDetails['subject'] = undefined;
   isReadOnly = false;
   readonly requestBytes: number;
-  readonly ticket: WireRequestId | undefined;
+  readonly requestId: WireRequestId | undefined;
   phases: RequestDetails['phases'] = undefined;
   /**
    * Called when the handler finishes. Until then the request's memory stays reserved, even if its client has
@@ -238,7 +238,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails
     requestId: WireRequestId | undefined,
   ) {
     this.requestBytes = requestBytes;
-    this.ticket = requestId;
+    this.requestId = requestId;
     this.#call = call;
     this.unpin = reservationOf(call)?.pin();
     this.#codec = codec;

@@ -89,7 +89,7 @@ export function assemble(
   const etcd = new EtcdEndpoint({
     settings,
     budget,
-    receiveTimeoutMs: config.requestTimeoutMs,
+    receiveTimeoutMs: config.httpTimeoutMs,
     ...users,
     traffic,
     observe,
@@ -120,7 +120,7 @@ export function assemble(
 }
 
 function budgetOf(
-  { requestsMax, connectionsMax, requestTimeoutMs }: Config,
+  { requestsMax, connectionsMax, httpTimeoutMs }: Config,
   { callers }: ServerUsers,
   log: ServerModules['log'],
 ): Budget {
@@ -129,15 +129,15 @@ function budgetOf(
   return new Budget({
     requestsMax,
     connectionsMax,
-    receiveTimeoutMs: requestTimeoutMs,
+    receiveTimeoutMs: httpTimeoutMs,
     userOf: budgetUserLookup(callers),
     onFull,
   });
 }
 
 function httpSettings(config: Config): HttpServerOptions {
-  const { bodyBytesMax, requestTimeoutMs, raftTimeoutMs, requestsMax, connectionsMax, origins, hosts } = config;
-  return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
+  const { bodyBytesMax, httpTimeoutMs, raftTimeoutMs, requestsMax, connectionsMax, origins, hosts } = config;
+  return { bodyBytesMax, httpTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
 }
 
 function serverInfoOf(config: Config): Pick<HttpApiOptions, 'version' | 'runsAlone'> {

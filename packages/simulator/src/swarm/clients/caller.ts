@@ -160,20 +160,21 @@ export class RetryingCaller {
     if (call.isOver) return;
     const { schedule, scenario, isInjectingFaults } = this.#world;
     const { attempt, write } = call;
-    const command = { ...call.command, ticket: write?.requestId };
-    if (command.ticket !== undefined) this.#appliedOnce.recordAttempt(command.ticket, call.request);
+    const command = { ...call.command, requestId: write?.requestId };
+    if (command.requestId !== undefined) this.#appliedOnce.recordAttempt(command.requestId, call.request);
 
     const isCurrent = (): boolean => !call.isOver && call.attempt === attempt;
     const failed = (failure: CallFailure, result?: Result<Response>): void => {
       if (!isCurrent()) return;
-      if (outcomeOf(failure, false) === 'unknown' && command.ticket !== undefined) this.#onAbandoned(command);
+      if (outcomeOf(failure, false) === 'unknown' && command.requestId !== undefined) this.#onAbandoned(command);
       this.#onFailure(call, member, failure, result);
     };
 
     const { incarnation, replica } = member;
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
-    if (command.ticket !== undefined && store.clusterVersion < SINCE.sessions) return failed(REQUEST_IDS_UNSUPPORTED);
+    if (command.requestId !== undefined && store.clusterVersion < SINCE.sessions)
+      return failed(REQUEST_IDS_UNSUPPORTED);
     if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE)) {
       return failed(etcdError('NoSpace'));
     }
@@ -182,7 +183,7 @@ export class RetryingCaller {
     if (isLost) {
       this.#appliedOnce.count('lost responses');
       schedule.after(this.#random.between(0, this.#electionMs / 2), () => failed(CONNECTION_CLOSED));
-      if (command.ticket !== undefined && this.#random.chance(DELAY_CHANCE)) return;
+      if (command.requestId !== undefined && this.#random.chance(DELAY_CHANCE)) return;
     }
 
     const watch = (): void => {
@@ -247,7 +248,7 @@ export class RetryingCaller {
   #count(setback: AttemptFailure, isOutcomeUnknown: boolean): void {
     const once = this.#appliedOnce;
     if (setback.kind === 'unsupported') {
-      once.count(isOutcomeUnknown ? 'tickets unsupported in doubt' : 'tickets unsupported');
+      once.count(isOutcomeUnknown ? 'request ids unsupported in doubt' : 'request ids unsupported');
     } else if (setback.kind === 'refused' && !setback.isTransient && isOutcomeUnknown) {
       once.count('repetitions refused');
     } else if (

@@ -220,8 +220,8 @@ export class MembershipFaults {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
     return replicas.every(({ replica }) => {
       if (replica === undefined) return false;
-      const { directory, appliedIndex } = replica.state;
-      return (directory.get(memberId)?.instance ?? '') !== '' && replica.raft.persistedIndex >= appliedIndex;
+      const { memberList, appliedIndex } = replica.state;
+      return (memberList.get(memberId)?.instance ?? '') !== '' && replica.raft.persistedIndex >= appliedIndex;
     });
   }
 

@@ -40,7 +40,10 @@ export function* oneWayRemoval(context: PlanContext): FaultPlan {
   yield* context.sleep(random.between(1, 3) * context.electionMs);
 
   membership.remove(removed);
-  const isRemoved = yield* context.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);
+  const isRemoved = yield* context.until(
+    () => leader.replica?.state.memberList.isRemoved(removed.memberId) === true,
+    3,
+  );
   const raft = leader.replica?.raft;
   if (!isRemoved || raft?.term !== term || !isFaultFree(world.scenario)) return;
 

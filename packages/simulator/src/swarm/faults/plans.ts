@@ -312,7 +312,7 @@ function* replayRemovedMember(context: PlanContext): FaultPlan {
   yield* context.sleep(context.random.between(0, context.electionMs));
 
   context.membership.remove(victim);
-  const isGone = (): boolean => leader.replica?.state.directory.isRemoved(memberId) === true;
+  const isGone = (): boolean => leader.replica?.state.memberList.isRemoved(memberId) === true;
   const isRemoved = yield* context.until(isGone, 4);
 
   yield* context.sleep(context.random.between(0, context.electionMs / 4));

@@ -241,7 +241,7 @@ export class OperatedMember {
     const state = process.driver?.replica.state;
     if (state === undefined) return;
     this.#cluster.model.follow(state.store, this.#site.dateMs);
-    if (state.directory.timeline !== undefined) this.#cluster.timelines.add(state.directory.timeline.id);
+    if (state.memberList.timeline !== undefined) this.#cluster.timelines.add(state.memberList.timeline.id);
   }
 
   #note(text: string): void {

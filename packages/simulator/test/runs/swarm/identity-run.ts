@@ -154,7 +154,7 @@ class IdentityRun implements Deployment {
       pod.stop();
       this.#until(`${pod.name} is removed`, () => {
         rest[0]?.replica?.administer({ kind: 'remove', id, mayRejoin: true }, () => {});
-        return rest.every(({ replica }) => replica?.state.directory.isRemoved(id) === true);
+        return rest.every(({ replica }) => replica?.state.memberList.isRemoved(id) === true);
       });
     }
     const isWiping = rest.length >= FOUNDERS && away.length < FOUNDERS;

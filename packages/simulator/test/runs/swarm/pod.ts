@@ -293,8 +293,8 @@ export class Pod {
   #report(): ClusterReport | undefined {
     const { replica, name, memberId: id } = this;
     if (replica === undefined) return undefined;
-    const { directory, config } = replica.state;
-    const members = directory.list().map((member) => ({ ...member, voter: config.voters.includes(member.id) }));
+    const { memberList, config } = replica.state;
+    const members = memberList.list().map((member) => ({ ...member, voter: config.voters.includes(member.id) }));
     const clusterId = this.#process?.booted?.identity.clusterId ?? 0;
     return { clusterId, id, name, leaderId: replica.raft.leader, members };
   }

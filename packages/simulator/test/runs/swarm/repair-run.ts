@@ -132,7 +132,7 @@ class RepairRun {
   #observe(member: SimulatedMember): void {
     const { replica, memberId } = member;
     if (replica === undefined) return;
-    const { directory, appliedIndex } = replica.state;
+    const { memberList, appliedIndex } = replica.state;
     const planted = replica.state.store.get(KEY);
     if (planted?.value[0] === WRONG) {
       if (this.#rightAt.get(memberId) === planted.modRevision) {
@@ -145,7 +145,7 @@ class RepairRun {
     // A restart may take a state back to before the planted write.
     if (planted?.value[0] === RIGHT) this.#rightAt.set(memberId, planted.modRevision);
     else this.#rightAt.delete(memberId);
-    const { check } = directory;
+    const { check } = memberList;
     if (check === undefined) return;
     if (replica.hasHalted && check.stopped === memberId && !member.needsNewDisk) {
       // The nemesis gives such a member an empty disk, as a repair does.

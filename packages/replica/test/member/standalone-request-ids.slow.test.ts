@@ -1,5 +1,5 @@
 /**
- * Tests that a store without Raft honours tickets, which its server takes once a change of users has raised the
+ * Tests that a store without Raft honours request ids, which its server takes once a change of users has raised the
  * version.
  */
 import assert from 'node:assert/strict';
@@ -12,8 +12,8 @@ test('a standalone store applies a retried write only once', async (t) => {
   const store = openStandalone();
   t.after(() => store.close());
   await store.auth.addRole('any');
-  const ticket = { session: 1, sinceMs: Date.now(), number: 0, lowest: 0, nonce: 1 };
-  const command = { operation: put('key', 'value'), limits: undefined, ticket };
+  const requestId = { session: 1, sinceMs: Date.now(), number: 0, lowest: 0, nonce: 1 };
+  const command = { operation: put('key', 'value'), limits: undefined, requestId };
   for (const _ of [1, 2]) {
     await new Promise((resolve) => {
       privilegedDoor(store.door).execute(command, resolve);

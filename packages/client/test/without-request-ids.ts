@@ -2,8 +2,8 @@
 import type { TestContext } from 'node:test';
 import { type Client, wireOf } from '../src/client.js';
 
-/** Keeps the client as it is just after a server has refused a ticket. */
-export function withoutTickets(t: TestContext, client: Client): void {
+/** Keeps the client as it is just after a server has refused a request id. */
+export function withoutRequestIds(t: TestContext, client: Client): void {
   const { requestIds: numbering } = wireOf(client).calls;
   const begin = numbering.begin.bind(numbering);
   t.mock.method(numbering, 'begin', () => {
