@@ -37,7 +37,7 @@ const ORDER: Readonly<Record<string, string>> = {
   backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
   replica:
     'member/interface member/arguments member/start member/backup member/repair member member/reopening embedded .',
-  integrations: 'waiting-calls.ts key-order.ts read-batcher.ts prefixed-store.ts bounded-store.ts socket.io .',
+  integrations: 'waiting-calls.ts key-order.ts key-reader.ts prefixed-store.ts bounded-store.ts socket.io .',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
   server: `runtime common config budget http tls auth traffic http-api

@@ -256,7 +256,7 @@ test('a build on a Node.js that the bundler does not support names the version t
   const preload = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'22.11.0'})";
   const { code, text } = await node('--import', preload, 'tools/tasks/main.mjs', 'generate');
   assert.equal(code, 1);
-  assert.match(text, /22\.12 or later/);
+  assert.match(text, /requires Node\.js .*>=22\.12/);
 });
 
 test("a compile after a checkout removes the type checker's records, which describe other output", {

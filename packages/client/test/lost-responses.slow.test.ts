@@ -26,7 +26,9 @@ async function relayed(t: TestContext, { endpoints: [target = ''] }: Servers, op
   return { relay, store, kv: store.kv };
 }
 
-/** A new cluster takes request ids only once its leader has raised the cluster version, a moment after it is healthy. */
+/**
+ * A new cluster takes request ids only once its leader has raised the cluster version, a moment after it is healthy.
+ */
 async function startWithRequestIds(flags: Record<string, string> = {}): Promise<Servers> {
   const servers = await startServers('quorate', { flags });
   await waitUntil(async () => {

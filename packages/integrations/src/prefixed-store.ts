@@ -5,7 +5,7 @@ import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
 import { checkStore, hasStoppedByItself, isReopened, KEPT_STORE, untilAborted } from '@quorate/api/internal';
 import { KeyOrder } from './key-order.js';
-import { ReadBatcher } from './read-batcher.js';
+import { KeyReader } from './key-reader.js';
 import { EXTENT } from './waiting-calls.js';
 
 export interface AdapterOptions {
@@ -25,7 +25,7 @@ type WriteAttempt<Result> = (store: Store) => Promise<Result>;
 export class PrefixedStore {
   readonly prefix: string;
   readonly order: KeyOrder = new KeyOrder(() => this.store);
-  readonly reads: ReadBatcher = new ReadBatcher(() => this.store);
+  readonly reads: KeyReader = new KeyReader(() => this.store);
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
   readonly #mayAskAgain: boolean;

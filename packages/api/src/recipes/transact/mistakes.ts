@@ -39,7 +39,7 @@ export function allowAnyPut(store: BasicStore): void {
 }
 
 /** A read of a range. `time` counts the attempt's earlier reads and puts. */
-export interface RangeRead {
+export interface NotedRange {
   readonly time: number;
   span: KeySpan;
 }
@@ -62,7 +62,7 @@ export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();
   /** The ranges that were read. A range also reads its missing keys: two steps may count the keys, and add the next. */
-  readonly #ranges: RangeRead[] = [];
+  readonly #ranges: NotedRange[] = [];
   #time = 0;
 
   constructor(backend: Backend) {
@@ -74,7 +74,7 @@ export class KeyUses {
   }
 
   /** The caller narrows the span if a limit has ended the read early. */
-  noteRange(span: KeySpan): RangeRead {
+  noteRange(span: KeySpan): NotedRange {
     const read = { time: ++this.#time, span };
     this.#ranges.push(read);
     return read;

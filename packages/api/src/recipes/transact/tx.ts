@@ -181,8 +181,8 @@ export class Tx {
 
   /**
    * Writes a value at the commit. Without options, a key that had an expiry loses it, so the call throws if the
-   * function has read such a key. It also throws at the second put of a key that two steps have read before either put it,
-   * which would lose the first put.
+   * function has read such a key. It also throws at the second put of a key that two steps have read before either put
+   * it, which would lose the first put.
    */
   put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
   put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: NoInfer<Input>, options?: TxPutOptions): void;

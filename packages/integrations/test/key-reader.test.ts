@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
 import { Keyv } from 'keyv';
 import { KeyvStore } from '../src/keyv.js';
-import { ReadBatcher } from '../src/read-batcher.js';
+import { KeyReader } from '../src/key-reader.js';
 
 for (const bytesMax of [undefined, 2 ** 20]) {
   test(`Keyv's getMany() is one read, with bytesMax ${bytesMax}`, async (t) => {
@@ -21,7 +21,7 @@ for (const bytesMax of [undefined, 2 ** 20]) {
 test('a refused key does not fail the reads that began with it', async () => {
   await using store = testStore();
   await store.kv.put('a', '1');
-  const reads = new ReadBatcher(async () => store);
+  const reads = new KeyReader(async () => store);
   const [good, bad] = [reads.getMany(['a']), reads.getMany([7 as never])];
   await assert.rejects(bad, { kind: 'invalid' });
   assert.equal(String((await good)[0]?.value), '1');

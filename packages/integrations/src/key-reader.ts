@@ -6,7 +6,7 @@ import { type KeyValue, type Store, StoreError } from '@quorate/api';
 
 type Found = (KeyValue | undefined)[];
 
-export class ReadBatcher {
+export class KeyReader {
   readonly #store: () => Promise<Store>;
   #batch: { readonly keys: string[]; readonly found: Promise<Found> } | undefined;
 
