@@ -26,6 +26,7 @@ import { op, when } from '../store/operations.js';
 import type { Transaction } from '../store/writes.js';
 import { commit } from './reserve.js';
 import { firstKeyValueOf } from './results.js';
+import { usageOf } from './usage.js';
 
 /** Upper bound on the bytes that the quota counts for a key and its lease, beyond the key and the value. */
 const ENTRY_OVERHEAD_BYTES = 512;
@@ -286,14 +287,11 @@ export class BoundedEntries {
 
   /** Reads the store's size, and evicts the older half if live data takes too much of the quota. */
   async #makeRoom(): Promise<number> {
-    const {
-      bytesUsed = 0,
-      historyBytes = 0,
-      bytesMax = 0,
-    } = (await BasicStore.backendOf(this.#store).quota?.({})) ?? {};
-    if (bytesMax <= 0) return Infinity;
-    this.#quotaBytes = bytesMax;
-    if (bytesUsed - historyBytes <= LIVE_SHARE_MAX * bytesMax) return USED_SHARE_MAX * bytesMax - bytesUsed;
+    const usage = await usageOf(this.#store, {});
+    if (usage === undefined) return Infinity;
+    const { quotaBytes, usedBytes, liveBytes } = usage;
+    this.#quotaBytes = quotaBytes;
+    if (liveBytes <= LIVE_SHARE_MAX * quotaBytes) return USED_SHARE_MAX * quotaBytes - usedBytes;
 
     if (!this.#hasWarned) {
       const problem = `the store's data takes over ${100 * LIVE_SHARE_MAX} % of its quota`;

@@ -110,7 +110,7 @@ export class Attempt<Type> {
   /** Postpones a part whose end the worker's user may not record, because each attempt would repeat its work. */
   async #mayEndPart({ queue: parent }: PartLink): Promise<boolean> {
     const { queue, claims } = this.#worker;
-    if (await claims.mayWrite(new QueueKeys(parent), this.claim.lease.signal)) return true;
+    if (await claims.parts.mayWrite(new QueueKeys(parent), this.claim.lease.signal)) return true;
     const reason = `the job is a part of a job in ${parent}, so its worker needs READ and WRITE on ${parent}/`;
     this.#worker.onUnexpectedError(new StoreError('permission-denied', 'rejected', reason), this.claim.id);
     await claims.release(this.claim, Math.max(queue.retryAfterMs, DENIED_DELAY_MS), reason);

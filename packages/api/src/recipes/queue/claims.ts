@@ -6,11 +6,9 @@ import type { Condition, Operation, OperationResult, TxnResult } from '../../sto
 import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op, when } from '../../store/operations.js';
-import { SharedLeases } from '../../store/shared-leases.js';
 import { commit } from '../reserve.js';
 import { firstKeyValueOf } from '../results.js';
 import { isRetryable, isStoreFull, isTransient, retryUntilAborted, warn } from '../retry.js';
-import { newToken } from './adding.js';
 import { CompletionWrites } from './completion.js';
 import {
   CRASHED_MESSAGE,
@@ -26,7 +24,8 @@ import {
   unparsedJobIn,
 } from './keys.js';
 import type { QueueSettings } from './options.js';
-import { endPartOperations, leaseOperations, type PartEnd, partEndOf } from './parts.js';
+import { PartWrites } from './part-writes.js';
+import { endPartOperations, type PartEnd, partEndOf } from './parts.js';
 
 /** A job that a worker is about to claim, as its dispatcher saw it. */
 export interface ChosenJob {
@@ -84,14 +83,11 @@ export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepM
 
 /** Shortest time in milliseconds between two warnings of a worker about a lack of space in the store. */
 const WARNING_INTERVAL_MS = 60_000;
-/** Milliseconds by which the keys of a failed job's parts outlast that job, whose write may have to wait. */
-const PARTS_MARGIN_MS = 60_000;
-/** Bytes above the quota that the results of parts may take: half of the space that is reserved for workers. */
-const PARTS_RESERVE_BYTES = 2 * 1024 * 1024;
 
 export class Claims {
   /** For each running job, the callbacks that choose and receive the job to run after it. */
   readonly slots: Map<Claim, NextJobCallbacks> = new Map();
+  readonly parts: PartWrites;
   /** True once a request that claims jobs has failed with an unknown outcome. */
   #mayHaveUnknownClaims = false;
   /**
@@ -104,10 +100,6 @@ export class Claims {
   readonly #queue: Omit<QueueSettings<never>, 'codec'>;
   readonly #isNotPaused: Condition;
   readonly #excused = new WeakSet<Claim>();
-  /** The queues of parents for which mayWrite() has not failed. */
-  readonly #writableQueues = new Map<string, Promise<boolean>>();
-  /** The last write of a part's result into the store's reserved space. */
-  #reserveWrite: Promise<unknown> = Promise.resolve();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: BasicStore, queue: Omit<QueueSettings<never>, 'codec'>) {
@@ -115,29 +107,7 @@ export class Claims {
     this.#keys = queue.keys;
     this.#queue = queue;
     this.#isNotPaused = when.absent(queue.keys.paused);
-  }
-
-  /** Whether the user may record the end of a part in this queue. The store checks a write that it never runs. */
-  mayWrite(keys: QueueKeys, signal: AbortSignal): Promise<boolean> {
-    const names = [keys.part('', 0), keys.of('delays', '')];
-    const never = names.map((name) => when.version(name, '<', 0));
-    const ask = (): Promise<unknown> =>
-      commit(
-        this.#store,
-        never,
-        names.map((name) => op.delete(name)),
-      );
-    const known =
-      this.#writableQueues.get(keys.name) ??
-      this.withRetries(signal, ask).then(
-        () => true,
-        (error: unknown) => {
-          this.#writableQueues.delete(keys.name);
-          return !(error instanceof StoreError) || error.kind !== 'denied';
-        },
-      );
-    this.#writableQueues.set(keys.name, known);
-    return known;
+    this.parts = new PartWrites(store, queue.keys, (signal, write) => this.withRetries(signal, write));
   }
 
   /** Reads a claim whose response was lost. Returns undefined unless the job has a claim with this lease. */
@@ -244,8 +214,8 @@ export class Claims {
         const success = [op.txn(conditions, all)];
         const isGrowing = mayNeedSpace || takesSpace({ ...done, resultRecord });
         return this.#write(compare, success, isGrowing).catch((error: unknown) => {
-          if (!isStoreFull(error) || mayNeedSpace || resultRecord) throw error;
-          return this.#writeIfReserveFits(done, error, () => commit(this.#store, compare, success));
+          if (!isStoreFull(error) || mayNeedSpace || resultRecord || done.partEnd === undefined) throw error;
+          return this.parts.writeIntoReserve(done.partEnd, error, () => commit(this.#store, compare, success));
         });
       });
     };
@@ -343,7 +313,9 @@ export class Claims {
     if (!isRetried) {
       const partEnd = partEndOf(keys, id, job, 'failed', { error: job.error ?? NO_ROOM_FOR_ERROR });
       ending.push(...this.#resultOperations(id, undefined), ...endPartOperations(partEnd));
-      ending.push(...(await this.#expirePartsOperations(claim, job.parts, outcome.keepMs)));
+      if (job.parts !== undefined && outcome.keepMs !== undefined) {
+        ending.push(...(await this.parts.expiryOperations(id, job.parts, outcome.keepMs, this.#isClaimHeld(claim))));
+      }
     }
 
     try {
@@ -367,15 +339,6 @@ export class Claims {
     }
   }
 
-  /** A failed job keeps the keys of its parts for retry(). They must expire if the job does. */
-  async #expirePartsOperations(claim: Claim, count?: number, keepMs?: number): Promise<readonly Operation[]> {
-    if (count === undefined || keepMs === undefined) return [];
-    // remove() or destroy() may have deleted the job and its claim meanwhile. A new key would then outlast the job.
-    const [key, isHeld] = [`${this.#keys.parts(claim.id)}expiry`, this.#isClaimHeld(claim)];
-    const grant = (): Promise<bigint> => expiringLease(this.#store, key, keepMs + PARTS_MARGIN_MS, [isHeld]);
-    return leaseOperations(this.#keys, claim.id, count, (await this.withRetries(this.#store.closed, grant)) ?? 0n);
-  }
-
   /**
    * Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`.
    */
@@ -383,7 +346,7 @@ export class Claims {
     const { id } = claim;
     const delay = delayOperations(this.#store, this.#keys, id, delayMs);
     // The cause may be a permission that has been revoked.
-    this.#writableQueues.clear();
+    this.parts.forgetPermissions();
     await this.#writeIfClaimHeld(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
   }
 
@@ -416,28 +379,6 @@ export class Claims {
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
     return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, withIdleTimeout({}));
-  }
-
-  /** Writes one result at a time, because concurrent ones would all find the same free space. */
-  #writeIfReserveFits(done: DoneJob, refusal: StoreError, write: () => Promise<TxnResult>): Promise<TxnResult> {
-    const written = this.#reserveWrite.then(async () => {
-      if (!(await this.#fitsReserve(done))) throw refusal;
-      return await write();
-    });
-    this.#reserveWrite = written.catch(() => {});
-    return written;
-  }
-
-  /**
-   * Whether the result of a part may use the store's reserved space. Only the end of all its parts lets a parent free
-   * their space, so a store that is full of parts could otherwise never drain.
-   */
-  async #fitsReserve({ partEnd }: DoneJob): Promise<boolean> {
-    const quota = await BasicStore.backendOf(this.#store)
-      .quota?.({})
-      .catch(() => undefined);
-    if (quota === undefined || partEnd === undefined) return false;
-    return quota.bytesUsed - (quota.historyBytes ?? 0) + partEnd.record.length < quota.bytesMax + PARTS_RESERVE_BYTES;
   }
 
   #warn(what: string, error: StoreError): void {
@@ -640,27 +581,6 @@ export class Claims {
   #isClaimHeld({ id, revision }: Claim): Condition {
     return when.createRevision(this.#keys.of('claims', id), '=', revision);
   }
-}
-
-/** Returns the leases of a queue's `done` keys. */
-export function doneLeasesOf(store: BasicStore, keys: QueueKeys, rememberMs: number): SharedLeases {
-  const grant = (ttlMs: number): Promise<bigint> =>
-    expiringLease(store, `${keys.internalPrefix}remembered/${newToken(store)}`, ttlMs);
-  return new SharedLeases(grant, store.clock, rememberMs);
-}
-
-/**
- * Puts a key with `ttlMs`, and returns its lease, which expires by the wall clock. A granted lease would not count down
- * while the store is closed. Returns 0 if a condition is false.
- */
-async function expiringLease(
-  store: BasicStore,
-  key: string,
-  ttlMs: number,
-  conditions: readonly Condition[] = [],
-): Promise<bigint> {
-  const { results } = await commit(store, conditions, [op.put(key, '', { ttlMs }), op.get(key)]);
-  return firstKeyValueOf(results[1])?.lease ?? 0n;
 }
 
 /** Whether the records of a finished job take more space than its deletion frees. */

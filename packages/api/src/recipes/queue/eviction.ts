@@ -12,6 +12,7 @@
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { isTransient, warn } from '../retry.js';
+import { usageOf } from '../usage.js';
 import { SORT_DEADLINE_MS } from './dispatch/pages.js';
 import { type QueueKeys, RESULTS } from './keys.js';
 
@@ -111,28 +112,24 @@ export class Eviction {
     this.#bytes = 0;
 
     // etcd may report its size only to root.
-    const quota = await BasicStore.backendOf(store)
-      .quota?.({ signal })
-      .catch(() => undefined);
-    const { bytesUsed = 0, historyBytes = 0, bytesMax = 0 } = quota ?? {};
-    const share = bytesMax > 0 ? bytesUsed / bytesMax : 0;
-    if (share < NEARLY_FULL) {
+    const usage = await usageOf(store, { signal }).catch(() => undefined);
+    if (usage === undefined || usage.usedBytes / usage.quotaBytes < NEARLY_FULL) {
       this.#evictionsDue = 0;
       return;
     }
 
     const { count } = await store.kv.range({ prefix, countOnly: true, signal });
-    const retained = Math.max(RETAINED_RESULTS_MIN, (RETAINED_QUOTA_SHARE * bytesMax) / this.#meanBytes);
+    const retained = Math.max(RETAINED_RESULTS_MIN, (RETAINED_QUOTA_SHARE * usage.quotaBytes) / this.#meanBytes);
     const limit = Math.floor(
       Math.min(Math.max(this.#evictionsDue, count * evictedShare, 1), (count - retained) / 2, EVICTED_MAX),
     );
     if (limit <= 0) return;
     this.#checkLater();
 
-    const historyShare = historyBytes / bytesMax;
-    if (share >= STILL_FULL && historyShare > HISTORY_SHARE_MAX) await this.#requestCompaction();
-    if (share - historyShare < NEARLY_FULL) this.#evictionsDue = 0;
-    if (share < threshold || share - historyShare < Math.min(threshold, STILL_FULL - HISTORY_SHARE_MAX)) return;
+    const [share, liveShare] = [usage.usedBytes / usage.quotaBytes, usage.liveBytes / usage.quotaBytes];
+    if (share >= STILL_FULL && share - liveShare > HISTORY_SHARE_MAX) await this.#requestCompaction();
+    if (liveShare < NEARLY_FULL) this.#evictionsDue = 0;
+    if (share < threshold || liveShare < Math.min(threshold, STILL_FULL - HISTORY_SHARE_MAX)) return;
 
     this.#evictionsDue = Math.min(0, this.#evictionsDue - limit);
     const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;

@@ -24,11 +24,11 @@ import { type Codec, schemaCodec } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { type AddResult, addBatched, addJob, enqueueOperations, type PreparedJob } from './adding.js';
 import { addInBatches } from './batches.js';
-import { doneLeasesOf } from './claims.js';
 import { DedupKeys } from './dedup-keys.js';
 import { destroyQueue } from './destroy.js';
 import { draftOf, type JobDraft, markAdded, operationOf, prepareJob, withTakenId } from './drafts.js';
 import { Eviction } from './eviction.js';
+import { doneLeasesOf } from './expiring-leases.js';
 import {
   errorOf,
   JOB_STATES,
