@@ -150,6 +150,17 @@ export class RecordReader {
     return this.#value();
   }
 
+  /** Compares the value of the record that was read last with `other`, without an allocation. */
+  compareValue(other: Uint8Array): number {
+    const { slabBytes, valueOffset, valueLength } = this;
+    const length = Math.min(valueLength, other.length);
+    for (let index = 0; index < length; index++) {
+      const difference = (slabBytes[valueOffset + index] as number) - (other[index] as number);
+      if (difference !== 0) return difference;
+    }
+    return valueLength - other.length;
+  }
+
   /** Copies the value of the record that was read last. */
   copyValue(into: Uint8Array, offset: number): void {
     this.#copier.copy(this.slabBytes, this.valueOffset, this.valueLength, into, offset);

@@ -31,6 +31,8 @@ import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperati
  * client API applies its own lower limits, which are configurable.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
+/** Longest value in a condition that is compared in place. The platform is faster with longer ones. */
+const SHORT_OPERAND_BYTES = 64;
 
 /**
  * Runs the checks that need no state. For example, it refuses an empty key or a key that is written twice. The API also
@@ -210,7 +212,9 @@ function compareVersion(compare: Compare, version: Version, { record, compareVal
     case 'mod':
       return record.versions.modRevision(version) - compare.operand;
     case 'value':
-      return compareValues(record.value(version), compare.operand);
+      return compare.operand.length <= SHORT_OPERAND_BYTES
+        ? record.compareValue(compare.operand)
+        : compareValues(record.value(version), compare.operand);
     case 'lease':
       return compareIntegers(record.lease, compare.operand);
     default:

@@ -2,13 +2,13 @@
 import type { CallOptions } from '../../arguments/call-options.js';
 import { describeValue, textOf } from '../../arguments/values.js';
 import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
-import type { Condition, KeyValue } from '../../store/backend.js';
+import type { Condition, KeyValue, Operation, OperationResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 import { firstKeyValueOf } from '../results.js';
 import { type QueueKeys, unparsedJobIn } from './keys.js';
-import { queueBelow, unregisterOperation } from './registry.js';
+import { queueIn, queuesBelowOperation, unregisterOperation } from './registry.js';
 
 /** What a queue's keys of one kind look like. */
 interface KeyShape {
@@ -38,13 +38,15 @@ export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining
   const prefixes = SHAPES.map(([kind]) => keys.of(kind, ''));
   const problem = `destroying ${describeValue(keys.name)} would also delete`;
 
-  const nested = await queueBelow(store, keys.name, [...prefixes, keys.internalPrefix], remaining());
+  const { listed, tests } = await inspect(store, keys, remaining);
+  const owned = [...prefixes, keys.internalPrefix];
+  const nested = listed.find((name) => owned.some((prefix) => `${name}/`.startsWith(prefix)));
   if (nested !== undefined) {
     throw invalid(
       `${problem} the queue ${describeValue(nested)}; destroy that queue first, or remove the jobs by their ids`,
     );
   }
-  const foreign = await foreignKeyOf(store, keys, remaining);
+  const foreign = await foreignKeyOf(store, keys, tests, remaining);
   if (foreign !== undefined) {
     throw invalid(
       `${problem} the key ${describeValue(foreign)}, which is not the queue's; ` +
@@ -63,6 +65,37 @@ export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining
   });
 }
 
+/** Reads the names of the queues below this one, if the user may, and the store's test of each kind of key. */
+async function inspect(
+  store: BasicStore,
+  keys: QueueKeys,
+  remaining: () => CallOptions,
+): Promise<{ readonly listed: readonly string[]; readonly tests: readonly OperationResult[] }> {
+  const tests = SHAPES.map(([kind, { conditions }]) => {
+    const prefix = keys.of(kind, '');
+    const readFirst = [op.range({ prefix, limit: 1 })];
+    return op.txn(conditions(prefix), readFirst, readFirst);
+  });
+  const read = async (more: readonly Operation[]): Promise<readonly OperationResult[]> => {
+    try {
+      return (await commit(store, [], [...more, ...tests], [], remaining())).results;
+    } catch (error) {
+      // One request may compare about a million keys. The keys of a longer queue are read instead.
+      if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
+      return (await commit(store, [], more, [], remaining())).results;
+    }
+  };
+
+  try {
+    const [list, ...results] = await read([queuesBelowOperation(keys.name)]);
+    const listed = list?.kind === 'range' ? list.keyValues.flatMap(({ key }) => queueIn(key) ?? []) : [];
+    return { listed, tests: results };
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
+    return { listed: [], tests: await read([]) };
+  }
+}
+
 /**
  * Returns a key that the queue has not written, if one is found. Reading a long queue would cost many times its
  * deletion, so all keys of a kind are read only if the first one or the store's own test raises a doubt.
@@ -70,20 +103,15 @@ export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining
 async function foreignKeyOf(
   store: BasicStore,
   keys: QueueKeys,
+  tests: readonly OperationResult[],
   remaining: () => CallOptions,
 ): Promise<string | undefined> {
-  const tests = SHAPES.map(([kind, { conditions }]) => {
-    const prefix = keys.of(kind, '');
-    const readFirst = [op.range({ prefix, limit: 1 })];
-    return op.txn(conditions(prefix), readFirst, readFirst);
-  });
-  const { results } = await commit(store, [], tests, [], remaining());
-
   for (const [at, [kind, { matches }]] of SHAPES.entries()) {
-    const test = results[at];
-    if (test?.kind !== 'txn') continue;
-    const first = firstKeyValueOf(test.results[0]);
-    if (first === undefined || (test.succeeded && matches(first))) continue;
+    const test = tests[at];
+    if (test?.kind === 'txn') {
+      const first = firstKeyValueOf(test.results[0]);
+      if (first === undefined || (test.succeeded && matches(first))) continue;
+    }
     for await (const found of store.kv.scan({ prefix: keys.of(kind, ''), ...remaining() })) {
       if (!matches(found)) return textOf(found.key);
     }

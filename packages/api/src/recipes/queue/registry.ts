@@ -75,20 +75,9 @@ export function queueIn(key: Uint8Array): string | undefined {
   return text?.endsWith('/') === true ? text.slice(QUEUES_PREFIX.length, -1) || undefined : undefined;
 }
 
-/** Returns a listed queue whose keys begin with one of the prefixes, if there is one and the user may read the list. */
-export async function queueBelow(
-  store: BasicStore,
-  name: string,
-  prefixes: readonly string[],
-  call: CallOptions,
-): Promise<string | undefined> {
-  try {
-    const names = await queues(store, { prefix: `${name}/`, ...call });
-    return names.find((other) => prefixes.some((prefix) => `${other}/`.startsWith(prefix)));
-  } catch (error) {
-    if (error instanceof StoreError && error.kind === 'denied') return undefined;
-    throw error;
-  }
+/** Returns the read of the listed queues whose names continue this one's after a slash. */
+export function queuesBelowOperation(name: string): Operation {
+  return op.range({ prefix: keyOf(name), keysOnly: true });
 }
 
 /** The key ends with a slash, so that it has the permissions of the queue's own keys. */
