@@ -6,7 +6,6 @@ export { BoundedEntries, checkBytesMax } from './recipes/bounded-entries.js';
 export { parseParticipant } from './recipes/participant.js';
 export {
   type CopiedKey,
-  changeInOrder,
   dueMsOf,
   groupPrefixOf,
   inGroupOrder,
@@ -16,7 +15,7 @@ export {
 export { Backlog } from './recipes/queue/dispatch/backlog.js';
 export { Dispatcher, dispatchLocally } from './recipes/queue/dispatch/dispatcher.js';
 export { queuedIdsOfGroup } from './recipes/queue/group-jobs.js';
-export { idsOf, JOB_STATES, type JobState, jobOf, stateCountsOf, workerRecordsOf } from './recipes/queue/inspection.js';
+export { JOB_STATES, type JobState, jobOf, stateCountsOf, workerRecordsOf } from './recipes/queue/inspection.js';
 export {
   GROUP_LENGTH_MAX,
   isGroup,
@@ -26,6 +25,8 @@ export {
   type StoredJob,
   unparsedJobIn,
 } from './recipes/queue/keys.js';
+export { idsOf } from './recipes/queue/listing.js';
+export { changeJobs } from './recipes/queue/many-jobs.js';
 export { partIn } from './recipes/queue/parts.js';
 export { isAgeSampled } from './recipes/queue/readiness.js';
 export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';

@@ -1,6 +1,5 @@
 /** The commands of `quorate queue` that change jobs or a whole queue. */
-import { changeInOrder } from '@quorate/api/internal';
-import type { JobState, QueuedJob } from '@quorate/client';
+import type { JobState } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import type { ClientFlags } from '../connection/client-command.js';
@@ -22,8 +21,6 @@ export interface JobSelectionFlags extends ClientFlags {
   readonly group?: string;
 }
 
-type SelectedJob = Pick<QueuedJob<unknown>, 'id' | 'group'>;
-
 const CHANGES = {
   retry: { state: 'failed', done: 'retried' },
   promote: { state: 'delayed', done: 'promoted' },
@@ -32,7 +29,7 @@ const CHANGES = {
 
 const QUEUE_CHANGES = { pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;
 
-/** Number of jobs that are changed at a time. */
+/** Number of given jobs that are promoted or removed at a time. */
 const BATCH_SIZE = 16;
 
 export async function add(io: CliIo, name: string, json: string, options: JobAddFlags): Promise<void> {
@@ -78,40 +75,31 @@ export async function changeJobs(
     throw new CliFailure(EXIT.usage, '--group requires --all and cannot be used with job IDs');
   }
 
+  const report = (count: number): void =>
+    print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
     const queue = store.queue(name);
-    const chosen = all === true ? state : all;
-    const missing: string[] = [];
-    let count = 0;
-
-    // The listing skips jobs that have left the state meanwhile. Explicit ids may share a group, so treat them as one
-    // group to keep their order.
-    const jobs =
-      chosen === undefined
-        ? [...new Set(given)].map((id) => ({ id, group: '' }))
-        : queue.jobs({ state: chosen, ...(group !== undefined && { group }) });
-    const apply = ({ id }: SelectedJob): Promise<boolean> => queue[change](id);
-
-    for await (const batch of batchesOf(jobs)) {
-      const results = await (change === 'retry' ? changeInOrder(batch, apply) : Promise.all(batch.map(apply)));
-      count += results.filter(Boolean).length;
-      missing.push(...batch.filter((_, index) => results[index] === false).map(({ id }) => id));
+    if (all !== undefined) {
+      const changing =
+        change === 'remove' ? queue.removeAll(all as JobState, { group }) : queue[`${change}All`]({ group });
+      return report(await changing);
     }
 
-    print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
-    if (all !== undefined || missing.length === 0) return;
+    // The jobs may share a group, so they are retried one after another.
+    const [ids, size] = [[...new Set(given)], change === 'retry' ? 1 : BATCH_SIZE];
+    const missing: string[] = [];
+    for (let from = 0; from < ids.length; from += size) {
+      const batch = ids.slice(from, from + size);
+      const results = await Promise.all(batch.map((id) => queue[change](id)));
+      missing.push(...batch.filter((_, index) => results[index] === false));
+    }
+
+    report(ids.length - missing.length);
+    if (missing.length === 0) return;
     const what = state === undefined ? 'job' : `${state} job`;
     throw new CliFailure(EXIT.notFound, printable(`queue ${name} has no ${what} with ID ${missing.join(', ')}`));
   });
-}
-
-async function* batchesOf(
-  jobs: Iterable<SelectedJob> | AsyncIterable<SelectedJob>,
-): AsyncGenerator<readonly SelectedJob[]> {
-  const batch: SelectedJob[] = [];
-  for await (const job of jobs) if (batch.push(job) === BATCH_SIZE) yield batch.splice(0);
-  yield batch;
 }
 
 export async function removeRepeat(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {

@@ -1,6 +1,5 @@
 /**
- * Rules for tools that copy or restore a queue's keys (keys.ts), or change many jobs. They preserve delays and the
- * order within groups.
+ * Rules for tools that copy or restore a queue's keys (keys.ts). They preserve delays and the order within groups.
  *
  * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may
  * run. Revisions order the position keys, and values order those of one revision. A copy gets new revisions, so it must
@@ -48,21 +47,6 @@ export function inGroupOrder<Item>(items: readonly Item[], keyOf: (item: Item) =
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence)
     .map(({ item }) => item);
-}
-
-/** Changes all jobs concurrently, except that the jobs of one group are changed one after another. */
-export function changeInOrder<Job extends { readonly group?: string | undefined }>(
-  jobs: readonly Job[],
-  change: (job: Job) => Promise<boolean>,
-): Promise<boolean[]> {
-  const lastByGroup = new Map<string | undefined, Promise<boolean>>();
-  return Promise.all(
-    jobs.map((job) => {
-      const changing = lastByGroup.get(job.group)?.then(() => change(job)) ?? change(job);
-      if (job.group !== undefined) lastByGroup.set(job.group, changing);
-      return changing;
-    }),
-  );
 }
 
 /**

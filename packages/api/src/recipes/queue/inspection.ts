@@ -1,4 +1,4 @@
-/** The reads that show a queue to people: counts, jobs and workers. */
+/** The reads that show a queue to people: counts, single jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
@@ -9,9 +9,6 @@ import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { firstKeyValueOf } from '../results.js';
-import { Backlog } from './dispatch/backlog.js';
-import { byStartOrder, type RankedJob } from './dispatch/ready-jobs.js';
-import { endedIdsOf, queuedIdsOfGroup } from './group-jobs.js';
 import {
   CRASHED_MESSAGE,
   crashesOf,
@@ -102,8 +99,6 @@ export interface QueuedJob<Type> {
   readonly parent?: { readonly queue: string; readonly id: string };
 }
 
-/** Number of jobs that a listing reads at a time. */
-const READ_AHEAD = 16;
 /** Maximum workers that are read. */
 const WORKERS_MAX = 10_000;
 
@@ -216,114 +211,6 @@ function resultOf({ result }: StoredJob): unknown {
 
 export function errorOf({ error, failures }: StoredJob): string | undefined {
   return error ?? (failures > 0 ? NO_ROOM_FOR_ERROR : undefined);
-}
-
-/** Yields the jobs that are in a state when the listing begins, and still are when they are read. */
-export async function* jobsOf<Type>(
-  store: BasicStore,
-  keys: QueueKeys,
-  states: readonly JobState[],
-  call: CallOptions,
-  group?: string,
-): AsyncGenerator<QueuedJob<Type>, void, undefined> {
-  for (const state of states) {
-    const ids = await (group === undefined
-      ? idsOf(store, keys, state, call)
-      : idsOfGroup(store, keys, state, group, call));
-    for (let from = 0; from < ids.length; from += READ_AHEAD) {
-      const page = ids.slice(from, from + READ_AHEAD).map((id) => jobOf<Type>(store, keys, id, call));
-      for (const job of await Promise.all(page)) {
-        if (job?.state === state && (group === undefined || job.group === group)) yield job;
-      }
-    }
-  }
-}
-
-/** Like idsOf(), for one group. The ids for `waiting` include the group's running and delayed jobs. */
-async function idsOfGroup(
-  store: BasicStore,
-  keys: QueueKeys,
-  state: JobState,
-  group: string,
-  call: CallOptions,
-): Promise<string[]> {
-  if (state === 'failed' || state === 'done') {
-    return await endedIdsOf(store, keys.of(KEY_KIND_BY_STATE[state], ''), group, call);
-  }
-  const ids = await queuedIdsOfGroup(store, keys.groupPrefix(group), call);
-  if (state === 'waiting') return ids;
-  const inState = new Set(await idsOf(store, keys, state, call));
-  return ids.filter((id) => inState.has(id));
-}
-
-/** Returns the ids of all jobs in a state, in the order of a listing. */
-export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
-  return (await idsWithRepeatsOf(store, keys, state, call)).filter((id) => !id.startsWith(REPEAT_IDS));
-}
-
-async function idsWithRepeatsOf(
-  store: BasicStore,
-  keys: QueueKeys,
-  state: JobState,
-  call: CallOptions,
-): Promise<string[]> {
-  if (state === 'waiting') {
-    const backlog = new Backlog(keys, Number.POSITIVE_INFINITY);
-    const { entries } = await backlog.read(store, call);
-    const waiting = [...entries].filter((entry) => entry.isWaiting).toSorted(byStartOrder);
-    if (!waiting.some((entry) => entry.isBlockedByGroup)) return waiting.map(({ id }) => id);
-    const groups = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
-    return inGroupOrder(waiting, keys, groups.keyValues);
-  }
-
-  const prefix = keys.of(KEY_KIND_BY_STATE[state], '');
-  const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
-  // The value of a delay is the time at which it ends. The other keys are read without values.
-  const ranked = keyValues.map((found) => ({ found, rank: Number(textOf(found.value)) || found.createRevision }));
-  return ranked
-    .toSorted((one, other) => one.rank - other.rank)
-    .map(({ found }) => textOf(found.key).slice(prefix.length));
-}
-
-/** Orders the waiting jobs round-robin across their groups. `groups` are the keys of all groups. */
-function inGroupOrder(waiting: readonly RankedJob[], keys: QueueKeys, groups: readonly KeyValue[]): string[] {
-  const positions = groups
-    .flatMap((found) => {
-      const [key, value] = [textOf(found.key), textOf(found.value)];
-      const groupPrefix = keys.groupPrefixIn(key);
-      if (groupPrefix === undefined) return [];
-      // The job that holds the group lock is first, although its key may be the newest.
-      if (key === groupPrefix) return { line: groupPrefix, id: value, revision: 0, sequence: 0 };
-      return {
-        line: groupPrefix,
-        id: key.slice(groupPrefix.length),
-        revision: found.modRevision,
-        sequence: Number(value),
-      };
-    })
-    .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
-
-  const jobs = new Map(waiting.map(({ id, priority }, position) => [id, { id, priority, position, round: 0 }]));
-  const lastByGroup = new Map<
-    string,
-    { readonly priority: number; readonly position: number; readonly round: number }
-  >();
-  for (const { line: groupPrefix, id } of positions) {
-    const [job, last] = [jobs.get(id), lastByGroup.get(groupPrefix)];
-    if (job !== undefined && last !== undefined) {
-      Object.assign(job, {
-        priority: Math.min(job.priority, last.priority),
-        position: last.position,
-        round: last.round + 1,
-      });
-    }
-    // A job that is running or delayed is not listed, but takes the group's first round.
-    lastByGroup.set(groupPrefix, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
-  }
-
-  return [...jobs.values()]
-    .toSorted((one, other) => other.priority - one.priority || one.round - other.round || one.position - other.position)
-    .map(({ id }) => id);
 }
 
 export async function workersOf(

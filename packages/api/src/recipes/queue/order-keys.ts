@@ -1,6 +1,6 @@
 /**
- * The order of the jobs that one transaction of addMany() has added. They share a revision, so they would start in the
- * order of their ids. If that is not the array's order, the transaction also writes one *order key*:
+ * The order of the jobs that one transaction of addMany() or retryAll() has added. They share a revision, so they
+ * would start in the order of their ids. If that is not the given order, the transaction also writes one *order key*:
  *
  *     <queue>/.queue/order/<lowest priority>/<digests>/<random>
  *

@@ -19,10 +19,10 @@ import { mayBatch, WriteBatcher } from '../../common/write-batcher.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { withMarkerKey } from '../../store/once-markers.js';
-import { op, when } from '../../store/operations.js';
+import { op } from '../../store/operations.js';
 import { type Codec, schemaCodec } from '../codecs.js';
 import { commit } from '../reserve.js';
-import { type AddResult, addBatched, addJob, enqueueOperations, type PreparedJob } from './adding.js';
+import { type AddResult, addBatched, addJob, type PreparedJob } from './adding.js';
 import { addInBatches } from './batches.js';
 import { DedupKeys } from './dedup-keys.js';
 import { destroyQueue } from './destroy.js';
@@ -34,12 +34,13 @@ import {
   JOB_STATES,
   type JobState,
   jobOf,
-  jobsOf,
   type QueueCounts,
   type QueuedJob,
   workersOf,
 } from './inspection.js';
 import { jobIn, QueueKeys, REPEAT_IDS, unparsedJobIn } from './keys.js';
+import { jobsOf } from './listing.js';
+import { changeAll } from './many-jobs.js';
 import {
   ADD_CHECKS,
   JOB_CHECKS,
@@ -54,12 +55,13 @@ import {
   type QueueSettings,
   type WorkOptions,
 } from './options.js';
-import { type QueuedPart, readParts, retryOperations } from './parts.js';
+import { type QueuedPart, readParts } from './parts.js';
 import { countsOf } from './readiness.js';
 import { register } from './registry.js';
 import { removeJob } from './removal.js';
 import { REPEAT_CHECKS, type Repeat, type RepeatOptions, repeatIn, repeatRangeOf, setRepeat } from './repeats.js';
 import { waitUntilFinished } from './results.js';
+import { retryBatch } from './retrying.js';
 import { work } from './worker.js';
 import type { QueueWorker } from './worker-lease.js';
 
@@ -73,18 +75,19 @@ export interface FailedJob<Type> {
   readonly error: string;
 }
 
-export interface JobsOptions extends CallOptions {
-  /** Default: all states but `done`, in the order running, waiting, delayed, failed. */
-  readonly state?: JobState | undefined;
-  /** The group whose jobs are listed. Default: all jobs. */
+export interface GroupOptions extends CallOptions {
+  /** The group to whose jobs the call is limited. Default: all jobs. */
   readonly group?: string | undefined;
 }
 
-const FAILED_CHECKS: OptionChecks<Omit<JobsOptions, 'state'>> = { ...CALL_OPTION_CHECKS, group: JOB_CHECKS.group };
-const JOBS_CHECKS: OptionChecks<JobsOptions> = {
-  ...FAILED_CHECKS,
-  state: checks.oneOf<JobState>(...JOB_STATES, 'done'),
-};
+export interface JobsOptions extends GroupOptions {
+  /** Default: all states but `done`, in the order running, waiting, delayed, failed. */
+  readonly state?: JobState | undefined;
+}
+
+const stateOf = checks.oneOf<JobState>(...JOB_STATES, 'done');
+const GROUP_CHECKS: OptionChecks<GroupOptions> = { ...CALL_OPTION_CHECKS, group: JOB_CHECKS.group };
+const JOBS_CHECKS: OptionChecks<JobsOptions> = { ...GROUP_CHECKS, state: stateOf };
 
 const HOUR_MS = 3_600_000;
 /** Maximum calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
@@ -301,7 +304,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
 
   /**
    * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order
-   * in which they will start, and the others oldest first. `deadlineMs` applies to each request.
+   * in which they will start, and the others oldest first. Jobs that wait for their parts are the last delayed ones.
+   * `deadlineMs` applies to each request.
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Stored>, void, undefined> {
     const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS_CHECKS);
@@ -312,8 +316,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
    * Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after
    * another.
    */
-  async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Stored>[]> {
-    const { group, ...call } = checks.optionsOf('failed', options, FAILED_CHECKS);
+  async failed(options?: GroupOptions): Promise<readonly FailedJob<Stored>[]> {
+    const { group, ...call } = checks.optionsOf('failed', options, GROUP_CHECKS);
     const prefix = this.#keys.of('failed', '');
     const { keyValues } = await this.#store.kv.range(withIdleTimeout({ prefix, ...call }));
     const oldestFirst = keyValues.toSorted((one, other) => one.createRevision - other.createRevision);
@@ -338,24 +342,30 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('retry', options, CALL_OPTION_CHECKS));
-    const at = this.#keys.of('failed', checks.name('id', id));
-    const found = await this.#store.kv.get(at, remaining());
-    const job = found && unparsedJobIn(found.value);
-    if (found === undefined || job === undefined) return false;
-    const { value, excused: _excused, error: _error, stack: _stack, failedAt: _failedAt, ...kept } = job;
-    const operations = [
-      op.delete(at),
-      ...enqueueOperations(this.#store, this.#keys, id, value, { ...kept, failures: 0 }),
-      ...retryOperations(this.#keys, id, job),
-    ];
-    const isSame = when.modRevision(at, '=', found.modRevision);
-    return (await commit(this.#store, [isSame], operations, [], remaining())).succeeded;
+    const ids = [checks.name('id', id)];
+    return (await retryBatch(this.#store, this.#keys, ids, { state: 'failed' }, remaining))?.changed === 1;
+  }
+
+  /**
+   * Retries the jobs that have failed so far, oldest first, so that each group keeps its order. Returns their number.
+   * `deadlineMs` applies to each request. If the call fails or is aborted midway, its error has the outcome `unknown`
+   * and says how many jobs were retried.
+   */
+  async retryAll(options?: GroupOptions): Promise<number> {
+    const { group, ...call } = checks.optionsOf('retryAll', options, GROUP_CHECKS);
+    return await changeAll(this.#store, this.#keys, 'retry', { state: 'failed', group }, withIdleTimeout(call));
   }
 
   /** Ends the delay of a job, so that it can start now. Returns false if no delayed job has this id. */
   async promote(id: string, options?: CallOptions): Promise<boolean> {
     const call = checks.optionsOf('promote', options, CALL_OPTION_CHECKS);
     return (await this.#store.kv.delete(this.#keys.of('delays', checks.name('id', id)), call)).deleted > 0;
+  }
+
+  /** Like retryAll(), but ends the delay of each delayed job. */
+  async promoteAll(options?: GroupOptions): Promise<number> {
+    const { group, ...call } = checks.optionsOf('promoteAll', options, GROUP_CHECKS);
+    return await changeAll(this.#store, this.#keys, 'promote', { state: 'delayed', group }, withIdleTimeout(call));
   }
 
   /**
@@ -365,6 +375,16 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   async remove(id: string, options?: CallOptions): Promise<boolean> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('remove', options, CALL_OPTION_CHECKS));
     return await removeJob(this.#store, this.#keys, checks.name('id', id), remaining);
+  }
+
+  /**
+   * Like retryAll(), but does what remove() does for each job in a state: `queue.removeAll('waiting')`. A job that
+   * starts meanwhile stays.
+   */
+  async removeAll(state: JobState, options?: GroupOptions): Promise<number> {
+    const { group, ...call } = checks.optionsOf('removeAll', options, GROUP_CHECKS);
+    const selection = { state: stateOf('state', state), group };
+    return await changeAll(this.#store, this.#keys, 'remove', selection, withIdleTimeout(call));
   }
 
   /** Keeps all workers from starting jobs until resume(). Running jobs go on, and jobs can still be added. */

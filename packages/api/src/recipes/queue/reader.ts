@@ -44,6 +44,11 @@ export class QueueReader {
     return found;
   }
 
+  /** Like read(), for one range outside a transaction, where the store may sort and filter any number of keys. */
+  range(request: MessageInit<RangeRequest>): Promise<RangeResult> {
+    return this.#backend.range({ keysOnly: true, ...request }, this.#remaining());
+  }
+
   async get(names: readonly string[], options?: MessageInit<RangeRequest>): Promise<readonly (KeyValue | undefined)[]> {
     const found = await this.read(names.map((name) => ({ key: octets(name), ...options })));
     return found.map(({ keyValues }) => keyValues[0]);

@@ -4,6 +4,7 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
+import { decodeStrictUtf8 } from '../../common/records.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type JobState, KEY_KIND_BY_STATE } from './inspection.js';
 import { type QueueKeys, REPEAT_IDS, rangeAfter } from './keys.js';
@@ -29,15 +30,16 @@ export async function windowOf(store: BasicStore, keys: QueueKeys, options: Wind
     const { from, to: prefixEnd } = rangeAfter(prefix, after);
     const to = last === undefined ? prefixEnd : `${prefix}${last}\0`;
     const { keyValues, more } = await store.kv.range({ from, to, keysOnly: true, limit: keysMax, ...call });
-    const jobs = keyValues.map((found) => ({
-      id: textOf(found.key).slice(prefix.length),
-      revision: found.createRevision,
-    }));
+    const jobs = keyValues.flatMap(({ key, createRevision: revision }) => {
+      const id = decodeStrictUtf8(key)?.slice(prefix.length);
+      return id === undefined || id.startsWith(REPEAT_IDS) ? [] : { id, revision };
+    });
 
-    const end = more ? jobs.at(-1)?.id : undefined;
+    const lastKey = more ? keyValues.at(-1)?.key : undefined;
+    const end = lastKey && textOf(lastKey).slice(prefix.length);
     // A key that is not UTF-8 is no job, and its text may sort before it. The same window must not follow for ever.
     const isPast = end !== undefined && Buffer.compare(Buffer.from(end), Buffer.from(after ?? '')) > 0;
-    return { jobs: jobs.filter(({ id }) => !id.startsWith(REPEAT_IDS)), next: isPast ? end : undefined };
+    return { jobs, next: isPast ? end : undefined };
   };
 
   const { jobs, next } = await read(state);

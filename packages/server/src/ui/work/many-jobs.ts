@@ -3,17 +3,8 @@
  * jobs fail again.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { op, type Store, when } from '@quorate/api';
-import {
-  changeInOrder,
-  type JobState,
-  type JobWindow,
-  jobOf,
-  QueueKeys,
-  removeJob,
-  unparsedJobIn,
-  windowOf,
-} from '@quorate/api/internal';
+import type { Store } from '@quorate/api';
+import { changeJobs, type JobState, type JobWindow, QueueKeys, stateCountsOf, windowOf } from '@quorate/api/internal';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { boundedStore } from './bounded-store.js';
@@ -23,8 +14,6 @@ type Call = WorkCalls['jobs/change-failed'];
 type Request = Call['request'] & { readonly state: JobState; readonly countOnly?: boolean | undefined };
 type JobRef = JobWindow['jobs'][number];
 
-/** Number of jobs that are changed at a time. */
-const BATCH_SIZE = 16;
 /** Number of jobs, and milliseconds of changes, after which a call returns a cursor. */
 const JOBS_PER_CALL_MAX = 512;
 const CALL_MS_MAX = 1_000;
@@ -32,7 +21,9 @@ const CALL_MS_MAX = 1_000;
  * Fraction of the failed jobs that one call may retry if that is more than JOBS_PER_CALL_MAX, because each call reads
  * all their keys.
  */
-const RETRIED_SHARE = 1 / 32;
+const RETRIED_SHARE = 1 / 4;
+/** Maximum jobs that one call retries. More would not be done within CALL_MS_MAX. */
+const RETRIED_MAX = 50_000;
 
 function byAge(one: JobRef, other: JobRef): number {
   return one.revision - other.revision || Number(one.id > other.id) - Number(one.id < other.id);
@@ -49,8 +40,8 @@ async function oldestOf(request: Request, reader: Store, signal: AbortSignal): P
   const { queue, state, seenRevision } = request;
   const [, revision = 0, id = ''] = /^(\d+) (.*)$/s.exec(request.after ?? '') ?? [];
   const cursor = { id, revision: Number(revision) };
-  const { failed } = await reader.queue(queue).counts({ signal });
-  const most = Math.max(JOBS_PER_CALL_MAX, Math.floor(failed * RETRIED_SHARE));
+  const { failed } = await stateCountsOf(reader, new QueueKeys(queue), { signal });
+  const most = Math.max(JOBS_PER_CALL_MAX, Math.min(Math.floor(failed * RETRIED_SHARE), RETRIED_MAX));
 
   let jobs: JobRef[] = [];
   let after: string | undefined;
@@ -67,53 +58,35 @@ async function oldestOf(request: Request, reader: Store, signal: AbortSignal): P
 }
 
 export function changeFailed(request: Call['request'], context: PageCallContext): Promise<Call['response']> {
-  return changeJobs({ ...request, state: 'failed' }, context);
+  return changeSome({ ...request, state: 'failed' }, context);
 }
 
 export function removeGroup(
   request: WorkCalls['jobs/remove-group']['request'],
   context: PageCallContext,
 ): Promise<Call['response']> {
-  return changeJobs({ ...request, change: 'remove' }, context);
+  return changeSome({ ...request, change: 'remove' }, context);
 }
 
-async function changeJobs(request: Request, context: PageCallContext): Promise<Call['response']> {
+async function changeSome(request: Request, context: PageCallContext): Promise<Call['response']> {
   const { store, signal } = context;
   const { state, group, change, seenRevision, after } = request;
   const reader = boundedStore(context, READ_BYTES_MAX);
-  const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
-
-  const withGroup = async (found: JobRef): Promise<JobRef & { readonly group?: string | undefined }> => {
-    if (change === 'remove' && group === undefined) return found;
-    const job = await jobOf(store, keys, found.id, { signal }, unparsedJobIn);
-    return job?.state === state ? { ...found, group: job.group } : found;
-  };
-
-  const retry = ({ id }: JobRef): Promise<boolean> => queue.retry(id, { signal });
-  const remove = async ({ id, revision }: JobRef): Promise<boolean> => {
-    if (request.countOnly === true) return true;
-    const isIdle = state === 'running' ? [] : [when.absent(keys.of('claims', id))];
-    if (state !== 'failed') return await removeJob(store, keys, id, () => ({ signal }), isIdle);
-    // Queue.remove() would also delete a job that somebody has retried meanwhile.
-    const key = keys.of('failed', id);
-    const isUnchanged = [when.createRevision(key, '=', revision), when.modRevision(key, '<', seenRevision + 1)];
-    const deletions = [key, keys.marker('alone', id), keys.marker('shared', id)].map((one) => op.delete(one));
-    const txn = store.txn().when(...isUnchanged);
-    return (await txn.do(...deletions, op.delete({ prefix: keys.parts(id) })).commit({ signal })).succeeded;
-  };
-
+  const keys = new QueueKeys(request.queue);
   const { jobs, next } = await (change === 'retry'
     ? oldestOf(request, reader, signal)
     : windowOf(reader, keys, { state, after, keysMax: JOBS_PER_CALL_MAX, signal }));
 
   const endMs = store.clock.nowMs() + CALL_MS_MAX;
-  let changed = 0;
-  for (let from = 0; from < jobs.length; from += BATCH_SIZE) {
-    if (from > 0 && store.clock.nowMs() >= endMs) return { changed, next: cursorOf(request, jobs[from - 1] as JobRef) };
-    const seen = jobs.slice(from, from + BATCH_SIZE).filter(({ revision }) => revision <= seenRevision);
-    const chosen = (await Promise.all(seen.map(withGroup))).filter((job) => group === undefined || job.group === group);
-    const results = await (change === 'retry' ? changeInOrder(chosen, retry) : Promise.all(chosen.map(remove)));
-    changed += results.filter(Boolean).length;
+  const seen = jobs.filter(({ revision }) => revision <= seenRevision);
+  const [ids, selection] = [seen.map(({ id }) => id), { state, group, seenRevision }];
+  let [changed, taken] = [0, 0];
+  for await (const batch of changeJobs(store, keys, request.countOnly ? 'count' : change, ids, selection, { signal })) {
+    changed += batch.changed;
+    taken += batch.taken;
+    if (taken < ids.length && store.clock.nowMs() >= endMs) {
+      return { changed, next: cursorOf(request, seen[taken - 1] as JobRef) };
+    }
     await nextTurn();
   }
 

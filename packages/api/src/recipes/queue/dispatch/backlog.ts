@@ -61,7 +61,7 @@ export class Backlog {
   readonly ready: ReadyJobs<BacklogJob> = new ReadyJobs();
   readonly #keys: QueueKeys;
   readonly #orders: BatchOrders;
-  #pageJobs: number;
+  #pageJobs = Backlog.pageJobs;
   readonly #entries = new Map<string, BacklogJob>();
   /** The entries that must be read, because they may be ready. */
   readonly #unloaded = new Set<BacklogJob>();
@@ -78,14 +78,11 @@ export class Backlog {
   /** The rank from which waiting jobs may not have been loaded. Undefined once the queue has been read to its end. */
   #loadBoundary: Rank | undefined;
   /** Number of ready jobs above which the last ones are dropped from memory. */
-  #readyMax: number;
+  #readyMax = 2 * Backlog.pageJobs;
 
-  /** With Infinity as `pageJobs`, the copy is always whole. */
-  constructor(keys: QueueKeys, pageJobs: number = Backlog.pageJobs) {
+  constructor(keys: QueueKeys) {
     this.#keys = keys;
     this.#orders = new BatchOrders(keys);
-    this.#pageJobs = pageJobs;
-    this.#readyMax = 2 * pageJobs;
   }
 
   get size(): number {
@@ -120,10 +117,14 @@ export class Backlog {
 
     this.#isPartial = isLong;
     this.#loadBoundary = isLong ? QUEUE_START : undefined;
-    for (const { keyValues } of [claims, ...others]) {
-      for (const found of keyValues) this.#applyKey(stateOf(found), true);
-    }
-    for (const found of groups?.keyValues ?? []) this.#applyGroupLock(found);
+    const states = [claims, ...others].flatMap(({ keyValues }) => keyValues.map(stateOf));
+    return this.load(states, groups?.keyValues ?? [], revision);
+  }
+
+  /** Like read(), for keys that the caller has read. The order keys must come before the jobs. */
+  load(states: readonly KeyState[], groups: readonly KeyValue[], revision: number): BacklogChanges {
+    for (const found of states) this.#applyKey(found, true);
+    for (const found of groups) this.#applyGroupLock(found);
     return this.#takeChanges(revision, undefined);
   }
 
