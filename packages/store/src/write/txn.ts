@@ -155,7 +155,7 @@ export function isReadOnly(txn: TxnOperation): boolean {
 export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
   const path: boolean[] = [];
   const visit = (nested: TxnOperation): void => {
-    const succeeded = nested.compares.every((compare) => isSatisfied(compare, keyspace));
+    const succeeded = areSatisfied(nested.compares, keyspace);
     path.push(succeeded);
     for (const operation of succeeded ? nested.success : nested.failure) {
       if (operation.kind === 'txn') visit(operation);
@@ -165,29 +165,50 @@ export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
   return path;
 }
 
-/**
- * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is
- * false, and any other field is compared as if it were 0 [E12].
- */
-function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
-  const { record } = keyspace;
-  const { root } = keyspace.tree;
-  if (compare.rangeEnd === undefined) {
-    const version = newestVersion(root, record.versions, compare.key);
-    if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByMissingKey(compare);
-    return satisfies(compare.result, compareVersion(compare, version, keyspace));
+/** Neighbouring conditions on one range, such as a lower and an upper bound, share one visit of its keys. */
+function areSatisfied(compares: readonly Compare[], keyspace: Keyspace): boolean {
+  for (let from = 0, to = 1; from < compares.length; from = to++) {
+    const compare = compares[from] as Compare;
+    if (compare.rangeEnd === undefined) {
+      if (!isSatisfiedByKey(compare, keyspace)) return false;
+      continue;
+    }
+    while (compares[to]?.key === compare.key && compares[to]?.rangeEnd === compare.rangeEnd) to++;
+    if (!areSatisfiedByRange(compares.slice(from, to), keyspace)) return false;
   }
+  return true;
+}
+
+function isSatisfiedByKey(compare: Compare, keyspace: Keyspace): boolean {
+  const { record } = keyspace;
+  const version = newestVersion(keyspace.tree.root, record.versions, compare.key);
+  if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByMissingKey(compare);
+  if (compare.target !== 'mod') record.read(version);
+  return satisfies(compare.result, compareVersion(compare, version, keyspace));
+}
+
+/**
+ * Returns true if every key in the range satisfies the conditions. For a range without keys, a condition on the value
+ * is false, and any other field is compared as if it were 0 [E12].
+ */
+function areSatisfiedByRange(compares: readonly Compare[], keyspace: Keyspace): boolean {
+  const { record } = keyspace;
+  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times
+  // faster.
+  const needsRecord = compares.some(({ target }) => target !== 'mod');
 
   let isEmpty = true;
-  const cursor = new Cursor(root, record.versions, compare, true);
+  const cursor = new Cursor(keyspace.tree.root, record.versions, compares[0] as Compare, true);
   for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
-    keyspace.workBytes += COMPARE_WORK_BYTES;
-    if (!isTombstone(version)) {
-      isEmpty = false;
+    keyspace.workBytes += COMPARE_WORK_BYTES * compares.length;
+    if (isTombstone(version)) continue;
+    isEmpty = false;
+    if (needsRecord) record.read(version);
+    for (const compare of compares) {
       if (!satisfies(compare.result, compareVersion(compare, version, keyspace))) return false;
     }
   }
-  return !isEmpty || isSatisfiedByMissingKey(compare);
+  return !isEmpty || compares.every(isSatisfiedByMissingKey);
 }
 
 function isSatisfiedByMissingKey(compare: Compare): boolean {
@@ -198,12 +219,11 @@ function isSatisfiedByMissingKey(compare: Compare): boolean {
   );
 }
 
-/** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
+/**
+ * Compares the version's target field with the operand. Returns a negative number, zero or a positive number. The
+ * caller has read the version's record, unless the target is `mod`.
+ */
 function compareVersion(compare: Compare, version: Version, { record, compareValues }: Keyspace): number {
-  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times
-  // faster.
-  if (compare.target !== 'mod') record.read(version);
-
   switch (compare.target) {
     case 'version':
       return record.version - compare.operand;
