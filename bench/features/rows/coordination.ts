@@ -82,6 +82,12 @@ export const COORDINATION_ROWS: Rows = {
     },
     etcd: true,
   },
+  'leases: keepAliveOnce': {
+    size: 200,
+    given: ({ store, names }) => each(names, () => store.leases.grant({ ttlMs, keepAlive: false })),
+    store: async ({ store: { leases } }) => each(await leases.list(), (id) => leases.keepAliveOnce(id)),
+    etcd: true,
+  },
   'leases: list': {
     size: 500,
     given: grantAll,
