@@ -17,7 +17,7 @@ import { matching, positive } from '../etcd/options.js';
 import { withSections } from '../etcd/report.js';
 import { ETCD, ROOT } from '../etcd/systems.js';
 import type { Cost } from './meter.js';
-import { gapOf, growsTooFast, type Result, tableOf, worstFirst } from './report.js';
+import { gapOf, growsTooFast, isExcessive, type Result, tableOf, worstFirst } from './report.js';
 import { type Row, SCALE } from './row.js';
 import { COMPARED, INTERFACES, type Interface, jobOf, PEERS, type Peer, ROWS } from './rows.js';
 import { Runner } from './runner.js';
@@ -78,10 +78,6 @@ async function largeMs(runner: Runner, row: string, size: number): Promise<numbe
   return Math.min(await run(), await run());
 }
 
-function least(one: Cost, other: Cost): Cost {
-  return { cpuMs: Math.min(one.cpuMs, other.cpuMs), bytes: Math.min(one.bytes, other.bytes) };
-}
-
 const peerMs = new Map<Peer, Map<string, number>>();
 for (const peer of PEERS) peerMs.set(peer, await measureAll(peer, ROOT, largeMs));
 
@@ -113,7 +109,17 @@ async function resultOf(
     beforeMs,
   };
   for (let retry = 0; retry < RETRIES && (growsTooFast(result) || gapOf(result) > SUSPECT_GAP); retry++) {
-    result = { ...result, large: least(result.large, await runLarge()) };
+    const again = await runLarge();
+    result = { ...result, large: { ...result.large, cpuMs: Math.min(result.large.cpuMs, again.cpuMs) } };
+    if (!isExcessive(result, 'bytes')) continue;
+
+    // A server that frees the log of earlier runs makes the usual size look too small.
+    const { bytes } = await runner.run({ row, size, hasMemory: true });
+    result = {
+      ...result,
+      usual: { ...usual, bytes: Math.max(result.usual.bytes, bytes) },
+      large: { ...result.large, bytes: Math.min(result.large.bytes, again.bytes) },
+    };
   }
   return result;
 }

@@ -26,7 +26,7 @@ function growthOf({ usual, large }: Result, figure: keyof Cost): number {
   return Math.max(large[figure], FLOOR[figure]) / Math.max(usual[figure], FLOOR[figure]);
 }
 
-function isExcessive(result: Result, figure: keyof Cost): boolean {
+export function isExcessive(result: Result, figure: keyof Cost): boolean {
   return growthOf(result, figure) > GROWTH_MAX * Math.max(1, result.outputGrowth / SCALE);
 }
 
