@@ -6,7 +6,7 @@ const RESERVATION_MS = 600_000;
 const keyOf = (id) => `sale/orders/${id}`;
 const put = (order, state) => op.put(keyOf(order.id), JSON.stringify({ ...order, state }));
 
-/** @param {import('quorate').AnyStore} store */
+/** @param {import('quorate').Store} store */
 export function shopOf(store) {
   const options = { timeoutMs: 30_000, attempts: 100, retryAfterMaxMs: 600_000 };
   const payments = store.queue('sale/payments', options);

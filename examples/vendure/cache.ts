@@ -2,7 +2,7 @@ import type {
   CacheStrategy,
   SetCacheKeyOptions,
 } from '@vendure/core/dist/config/system/cache-strategy.js';
-import type { AnyStore } from 'quorate/client';
+import type { Store } from 'quorate/client';
 import { KeyvStore } from 'quorate/keyv';
 
 /** The longest life of an entry. Nothing evicts a tag's keys, so they and their entries must expire. */
@@ -16,7 +16,7 @@ export class QuorateCache implements CacheStrategy {
   private readonly entries: KeyvStore;
   private readonly writes = new Set<Promise<unknown>>();
 
-  constructor(private readonly store: AnyStore) {
+  constructor(private readonly store: Store) {
     this.entries = new KeyvStore(store, { prefix: 'vendure/cache/' });
   }
 

@@ -7,7 +7,7 @@ import {
   Logger,
   type PaginatedList,
 } from '@vendure/core';
-import { type AnyStore, type Job as Attempt, JobError, type QueuedJob } from 'quorate/client';
+import { type Job as Attempt, JobError, type QueuedJob, type Store } from 'quorate/client';
 
 type Payload = Pick<Job, 'data' | 'retries'>;
 type Handler = (job: Job) => Promise<unknown>;
@@ -31,7 +31,7 @@ export class QuorateJobs implements InspectableJobQueueStrategy {
   readonly useEntityIdStrategyForJobIds = false;
   private readonly workers = new Map<string, { stopping: AbortController; ended: Promise<void> }>();
 
-  constructor(private readonly store: AnyStore) {}
+  constructor(private readonly store: Store) {}
 
   async add({ queueName, data, retries }: Job): Promise<Job> {
     const id = `${queueName}:${randomUUID()}`;

@@ -33,7 +33,7 @@ async function httpPost(url, event, signal, id) {
   if (!ok) throw new JobError(`HTTP ${status}`, { retry: ![400, 413, 422].includes(status) });
 }
 
-/** @param {import('quorate').AnyStore} store */
+/** @param {import('quorate').Store} store */
 export function webhooksOf(store) {
   const queue = store.queue('webhooks', {
     timeoutMs: 10_000,

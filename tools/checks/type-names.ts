@@ -3,21 +3,16 @@
 /** The names that several packages export, by those packages. */
 const SHARED: Readonly<Record<string, string>> = {
   // One thing, seen from several layers or from both ends of a connection.
-  'api client': 'DeleteOptions DeleteResult GrantOptions Leases PutOptions ScanOptions SetResult TimeToLiveOptions Txn',
-  'api client replica': 'CallOptions GetOptions Kv PutResult RangeOptions ReadOptions',
-  'api client store': 'WatchOptions',
-  'api client ui': 'Lease',
+  'api ui': 'Job JobState Lease Lock Run Schedule',
   'api io': 'Clock',
-  'api replica': 'Bytes CloseOptions Outcome RangeResult Selecting',
-  'api replica store': 'KeyValue',
-  'api store': 'KeyRange Store WatchEvent',
-  'api ui': 'Job JobState Lock Run Schedule',
+  'api replica': 'CloseOptions',
+  'api store': 'KeyRange KeyValue Store WatchEvent WatchOptions',
   'backup core': 'Branch Timeline',
   'client core': 'MemberList',
   'client grpc':
     'CallDependencies Connection ConnectionDependencies Metadata Receiver ReceiverDependencies RequestHead Sender',
   'client io': 'TlsOptions',
-  'client replica': 'Cluster Consistency MemberInfo',
+  'client replica': 'Cluster MemberInfo',
   'client transport': 'FrameError',
   'client server': 'Renewals',
   'client store ui': 'Permission',

@@ -14,7 +14,7 @@ export {
 export type { Bytes } from './arguments/values.js';
 export { bounded } from './common/bounds.js';
 export { type Clock, systemClock } from './common/clock.js';
-export { type AnyErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreError } from './common/errors.js';
+export { type ErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreError } from './common/errors.js';
 export { withReturnHook } from './common/generators.js';
 export type { JsonInput, JsonOutput } from './common/json.js';
 export { octets } from './common/octets.js';
@@ -109,6 +109,6 @@ export {
 } from './store/request-ids.js';
 export { runOutsideTransactionScope } from './store/transaction-scope.js';
 export type { CommitOptions, Txn } from './store/txn.js';
-export { StoreWatch, type StoreWatchOptions, type WatchOptions } from './store/watches.js';
-export { type Fence, type Guards, type TxnSender, Writes } from './store/writes.js';
+export { StoreWatch, type WatchOptions } from './store/watches.js';
+export { type Fence, type Guards, Writes } from './store/writes.js';
 export { Store } from './store.js';

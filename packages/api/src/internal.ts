@@ -38,7 +38,6 @@ export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from '.
 export { allowAnyPut } from './recipes/transact/mistakes.js';
 export type { DispatchWorker, PlainPutOptions, SendToDispatcher } from './store/backend.js';
 export { BasicStore } from './store/basic-store.js';
-export { withBoundedKey } from './store/bounded-increments.js';
 export { instrumentBackend } from './store/instrumented-backend.js';
 export { type FoundLeader, LeaderRoute } from './store/leader-route.js';
 export { putOf } from './store/operations.js';

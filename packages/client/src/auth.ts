@@ -1,9 +1,11 @@
 /** `client.auth`: etcd's Auth service. */
+
 import { Buffer } from 'node:buffer';
+import type { SelectingKeys } from '@quorate/api/arguments';
+import { checks, rangeOfKeys } from '@quorate/api/arguments';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import { checks, optionsOf } from './arguments/checks.js';
-import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
-import { rangeOfKeys, type SelectingKeys } from './arguments/selection.js';
+import type { ClientCallOptions } from './arguments/options.js';
+import { CALL_CHECKS } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 
 /** `read`, `write`, or both. */
@@ -45,8 +47,8 @@ export class Auth {
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
-  async status(options?: CallOptions): Promise<AuthStatus> {
-    const validated = optionsOf('status', options, CALL_CHECKS);
+  async status(options?: ClientCallOptions): Promise<AuthStatus> {
+    const validated = checks.optionsOf('status', options, CALL_CHECKS);
     const { enabled, authRevision } = await this.#calls.call(METHODS.AuthStatus, {}, validated);
     return { enabled, revision: authRevision };
   }
@@ -55,18 +57,18 @@ export class Auth {
    * Enables authentication, so that later calls need an authorized user. The user `root` must exist and have the role
    * `root`.
    */
-  async enable(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL_CHECKS));
+  async enable(options?: ClientCallOptions): Promise<void> {
+    await this.#calls.call(METHODS.AuthEnable, {}, checks.optionsOf('enable', options, CALL_CHECKS));
   }
 
   /** Disables authentication, which gives every client full access. Users and roles are kept. */
-  async disable(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.AuthDisable, {}, optionsOf('disable', options, CALL_CHECKS));
+  async disable(options?: ClientCallOptions): Promise<void> {
+    await this.#calls.call(METHODS.AuthDisable, {}, checks.optionsOf('disable', options, CALL_CHECKS));
   }
 
   /** Creates a user. A user without a password can authenticate only with a client certificate. */
-  async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('addUser', options, CALL_CHECKS);
+  async addUser(name: string, password?: string, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('addUser', options, CALL_CHECKS);
     const request = {
       name: checks.text('name', name),
       password: password === undefined ? '' : checkPassword(password),
@@ -78,34 +80,34 @@ export class Auth {
    * Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is
    * enabled.
    */
-  async deleteUser(name: string, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('deleteUser', options, CALL_CHECKS);
+  async deleteUser(name: string, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('deleteUser', options, CALL_CHECKS);
     await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, validated);
   }
 
   /**
    * Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password.
    */
-  async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('changePassword', options, CALL_CHECKS);
+  async changePassword(name: string, password: string, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('changePassword', options, CALL_CHECKS);
     const request = { name: checks.text('name', name), password: checkPassword(password) };
     await this.#calls.call(METHODS.UserChangePassword, request, validated);
   }
 
   /** Returns the names of all users. */
-  async users(options?: CallOptions): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.UserList, {}, optionsOf('users', options, CALL_CHECKS))).users;
+  async users(options?: ClientCallOptions): Promise<readonly string[]> {
+    return (await this.#calls.call(METHODS.UserList, {}, checks.optionsOf('users', options, CALL_CHECKS))).users;
   }
 
   /** Returns a user's roles. Users do not need the `root` role to list their own roles. */
-  async rolesOf(user: string, options?: CallOptions): Promise<readonly string[]> {
-    const validated = optionsOf('rolesOf', options, CALL_CHECKS);
+  async rolesOf(user: string, options?: ClientCallOptions): Promise<readonly string[]> {
+    const validated = checks.optionsOf('rolesOf', options, CALL_CHECKS);
     return (await this.#calls.call(METHODS.UserGet, { name: checks.text('user', user) }, validated)).roles;
   }
 
   /** Grants a role to a user. The role must exist, unless it is `root`. */
-  async grantRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('grantRole', options, CALL_CHECKS);
+  async grantRole(user: string, role: string, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('grantRole', options, CALL_CHECKS);
     await this.#calls.call(
       METHODS.UserGrantRole,
       { user: checks.text('user', user), role: checks.text('role', role) },
@@ -114,8 +116,8 @@ export class Auth {
   }
 
   /** Revokes a role from a user. Rejects if the user does not have the role. */
-  async revokeRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('revokeRole', options, CALL_CHECKS);
+  async revokeRole(user: string, role: string, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('revokeRole', options, CALL_CHECKS);
     await this.#calls.call(
       METHODS.UserRevokeRole,
       { name: checks.text('user', user), role: checks.text('role', role) },
@@ -124,31 +126,31 @@ export class Auth {
   }
 
   /** Creates a role without permissions. Rejects if the role exists. */
-  async addRole(name: string, options?: CallOptions): Promise<void> {
+  async addRole(name: string, options?: ClientCallOptions): Promise<void> {
     await this.#calls.call(
       METHODS.RoleAdd,
       { name: checks.text('name', name) },
-      optionsOf('addRole', options, CALL_CHECKS),
+      checks.optionsOf('addRole', options, CALL_CHECKS),
     );
   }
 
   /** Deletes a role and revokes it from all users. */
-  async deleteRole(name: string, options?: CallOptions): Promise<void> {
+  async deleteRole(name: string, options?: ClientCallOptions): Promise<void> {
     await this.#calls.call(
       METHODS.RoleDelete,
       { role: checks.text('name', name) },
-      optionsOf('deleteRole', options, CALL_CHECKS),
+      checks.optionsOf('deleteRole', options, CALL_CHECKS),
     );
   }
 
   /** Returns the names of all roles. */
-  async roles(options?: CallOptions): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.RoleList, {}, optionsOf('roles', options, CALL_CHECKS))).roles;
+  async roles(options?: ClientCallOptions): Promise<readonly string[]> {
+    return (await this.#calls.call(METHODS.RoleList, {}, checks.optionsOf('roles', options, CALL_CHECKS))).roles;
   }
 
   /** Returns a role's permissions. Users do not need the `root` role to inspect their own roles. */
-  async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
-    const validated = optionsOf('permissionsOf', options, CALL_CHECKS);
+  async permissionsOf(role: string, options?: ClientCallOptions): Promise<readonly Permission[]> {
+    const validated = checks.optionsOf('permissionsOf', options, CALL_CHECKS);
     return (await this.#calls.call(METHODS.RoleGet, { role: checks.text('role', role) }, validated)).perm.map(
       permissionOf,
     );
@@ -162,9 +164,9 @@ export class Auth {
     role: string,
     kind: Access,
     keys: Given,
-    options?: CallOptions,
+    options?: ClientCallOptions,
   ): Promise<void> {
-    const validated = optionsOf('grantPermission', options, CALL_CHECKS);
+    const validated = checks.optionsOf('grantPermission', options, CALL_CHECKS);
     const perm = { permType: PERMISSION_TYPES[access('kind', kind)], ...rangeOfKeys('grantPermission', keys) };
     await this.#calls.call(METHODS.RoleGrantPermission, { name: checks.text('role', role), perm }, validated);
   }
@@ -173,9 +175,9 @@ export class Auth {
   async revokePermission<Given extends SelectingKeys<Given>>(
     role: string,
     keys: Given,
-    options?: CallOptions,
+    options?: ClientCallOptions,
   ): Promise<void> {
-    const validated = optionsOf('revokePermission', options, CALL_CHECKS);
+    const validated = checks.optionsOf('revokePermission', options, CALL_CHECKS);
     const request = { role: checks.text('role', role), ...rangeOfKeys('revokePermission', keys) };
     await this.#calls.call(METHODS.RoleRevokePermission, request, validated);
   }

@@ -1,20 +1,18 @@
-/** The main client class for a Quorate or etcd cluster. */
+/** The connection to a Quorate or etcd cluster, with the calls that no store has. */
+
+import { checks } from '@quorate/api/arguments';
 import type { MessageInit, Method } from '@quorate/proto';
-import { checks, optionsOf } from './arguments/checks.js';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
-import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
+import type { ClientCallOptions } from './arguments/options.js';
+import { CALL_CHECKS } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
-import type { Selecting } from './arguments/selection.js';
 import { Auth } from './auth.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { Cluster } from './cluster.js';
 import type { Password } from './common/password.js';
 import { GrpcWire } from './grpc-wire.js';
-import { Kv } from './kv.js';
-import { Leases } from './leases.js';
 import { Maintenance } from './maintenance.js';
-import { Watch, type WatchOptions } from './watch.js';
 
 const wires = new WeakMap<Client, GrpcWire>();
 
@@ -26,25 +24,22 @@ export function wireOf(client: Client): GrpcWire {
 }
 
 /**
- * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. The
- * client keeps the process alive only while it has a call, a stream, a watch or a lease to renew.
+ * Manages a Quorate or etcd cluster, and sends it raw requests. Keys, leases and watches belong to a store:
+ * `new ClientStore(client)`. The client connects on first use, and keeps the process alive only while it has a call, a
+ * stream, a watch or a lease to renew.
  */
 export class Client {
-  readonly kv: Kv;
-  readonly leases: Leases;
   readonly cluster: Cluster;
   readonly maintenance: Maintenance;
   readonly auth: Auth;
   readonly #calls: Calls;
   readonly #wire: GrpcWire;
 
-  /** Throws a ClientError if an option is invalid. */
+  /** Throws a StoreError if an option is invalid. */
   constructor(options: ClientOptions<Password>) {
     this.#wire = new GrpcWire(configOf(options));
     this.#calls = this.#wire.calls;
     wires.set(this, this.#wire);
-    this.kv = new Kv(this.#wire);
-    this.leases = new Leases(this.#wire.leases);
     this.cluster = new Cluster(this.#calls);
     this.maintenance = new Maintenance(this.#calls);
     this.auth = new Auth(this.#calls);
@@ -57,9 +52,9 @@ export class Client {
   async call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
-    options?: CallOptions,
+    options?: ClientCallOptions,
   ): Promise<Response> {
-    const validated = optionsOf('call', options, CALL_CHECKS);
+    const validated = checks.optionsOf('call', options, CALL_CHECKS);
     checkMethod('call', method, 'unary');
     checkMessage('request', request, method.request.name);
     return await this.#calls.call(method, request, validated);
@@ -71,19 +66,11 @@ export class Client {
    */
   async stream<Request, Response>(
     method: Method<Request, Response, 'server-stream' | 'duplex'>,
-    options?: CallOptions,
+    options?: ClientCallOptions,
   ): Promise<ClientStream<Request, Response>> {
-    const validated = optionsOf('stream', options, CALL_CHECKS);
+    const validated = checks.optionsOf('stream', options, CALL_CHECKS);
     checkMethod('stream', method, 'server-stream', 'duplex');
     return await this.#calls.stream(method, validated);
-  }
-
-  /**
-   * Reports changes: `for await (const event of client.watch({ prefix: 'jobs/' }))`. Without options it watches every
-   * key. The watch has every write that you begin through `kv` after this call, even before you iterate it.
-   */
-  watch<Given extends Selecting<Given, WatchOptions>>(options?: Given): Watch {
-    return new Watch(this.#calls, options);
   }
 
   /**

@@ -1,9 +1,10 @@
 /** The members of the cluster: `client.cluster`. */
 
 import type { Check, OptionChecks } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
 import { type Member, SERVICES } from '@quorate/proto';
-import { checks, memberId, optionsOf } from './arguments/checks.js';
-import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
+import type { ClientCallOptions } from './arguments/options.js';
+import { CALL_CHECKS, memberId } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 
 export interface MemberInfo {
@@ -27,7 +28,7 @@ function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member): Member
 
 const METHODS = SERVICES['etcdserverpb.Cluster'];
 
-export interface MembersOptions extends CallOptions {
+export interface MembersOptions extends ClientCallOptions {
   /**
    * Whether the member list must include every change acknowledged before the call. Default: true. etcd 3.4 ignores
    * this option.
@@ -35,7 +36,7 @@ export interface MembersOptions extends CallOptions {
   readonly linearizable?: boolean | undefined;
 }
 
-export interface AddOptions extends CallOptions {
+export interface AddOptions extends ClientCallOptions {
   /** Whether to add the member as a learner, which replicates data but does not vote until promoted. Default: false. */
   readonly isLearner?: boolean | undefined;
 }
@@ -57,7 +58,7 @@ export class Cluster {
   }
 
   async members(options?: MembersOptions): Promise<MemberList> {
-    const validated = optionsOf('members', options, MEMBERS_CHECKS);
+    const validated = checks.optionsOf('members', options, MEMBERS_CHECKS);
     const { linearizable = true } = validated;
     const { header, members } = await this.#calls.call(METHODS.MemberList, { linearizable }, validated);
     return { clusterId: header?.clusterId ?? 0n, members: members.map(memberOf) };
@@ -65,28 +66,28 @@ export class Cluster {
 
   /** Adds a member to the cluster. Call this before starting the new member, which is identified by its peer URLs. */
   async add(peerUrls: readonly string[], options?: AddOptions): Promise<MemberInfo> {
-    const validated = optionsOf('add', options, ADD_CHECKS);
+    const validated = checks.optionsOf('add', options, ADD_CHECKS);
     const peerURLs = urls('peerUrls', peerUrls);
     const request = { peerURLs, isLearner: validated.isLearner };
     const { member } = await this.#calls.call(METHODS.MemberAdd, request, validated);
     return memberOf(member ?? { ID: 0n, name: '', peerURLs: [...peerURLs], clientURLs: [], isLearner: false });
   }
 
-  async remove(id: bigint, options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const validated = optionsOf('remove', options, CALL_CHECKS);
+  async remove(id: bigint, options?: ClientCallOptions): Promise<readonly MemberInfo[]> {
+    const validated = checks.optionsOf('remove', options, CALL_CHECKS);
     const { members } = await this.#calls.call(METHODS.MemberRemove, { ID: memberId('id', id) }, validated);
     return members.map(memberOf);
   }
 
-  async update(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const validated = optionsOf('update', options, CALL_CHECKS);
+  async update(id: bigint, peerUrls: readonly string[], options?: ClientCallOptions): Promise<readonly MemberInfo[]> {
+    const validated = checks.optionsOf('update', options, CALL_CHECKS);
     const request = { ID: memberId('id', id), peerURLs: urls('peerUrls', peerUrls) };
     return (await this.#calls.call(METHODS.MemberUpdate, request, validated)).members.map(memberOf);
   }
 
   /** Makes a learner a voting member. */
-  async promote(id: bigint, options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const validated = optionsOf('promote', options, CALL_CHECKS);
+  async promote(id: bigint, options?: ClientCallOptions): Promise<readonly MemberInfo[]> {
+    const validated = checks.optionsOf('promote', options, CALL_CHECKS);
     const { members } = await this.#calls.call(METHODS.MemberPromote, { ID: memberId('id', id) }, validated);
     return members.map(memberOf);
   }

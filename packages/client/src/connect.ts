@@ -11,7 +11,7 @@ export class ClientStore extends Store {
   readonly client: Client;
   readonly #backend: WireBackend;
 
-  /** Takes the client that connect() created. Closing the store also closes that client. */
+  /** Unlike connect(), does not wait for a server. Closing the store also closes `client`. */
   constructor(client: Client) {
     const backend = new WireBackend(wireOf(client));
     super(backend);

@@ -1,10 +1,11 @@
 /** The stream between a queue's worker and the dispatcher in a member. See Backend.dispatch(). */
+
 import type { DispatchWorker, SendToDispatcher } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Calls } from './calls/calls.js';
 import { explainDenial } from './common/denials.js';
-import { ClientError, isTransient } from './common/errors.js';
+import { isGrpcError, isTransient } from './common/errors.js';
 import { abandonCall } from './transport/grpc-call.js';
 
 export async function runDispatchStream(calls: Calls, worker: DispatchWorker, signal: AbortSignal): Promise<void> {
@@ -30,7 +31,7 @@ export async function runDispatchStream(calls: Calls, worker: DispatchWorker, si
     }
   } catch (error) {
     if (signal.aborted) return;
-    if (!(error instanceof ClientError)) throw error;
+    if (!isGrpcError(error)) throw error;
 
     // A client with a certificate has no token to renew, and only needs a new stream.
     const isOutdated = calls.discardInvalidToken(error) || error.refusal === 'InvalidAuthToken';

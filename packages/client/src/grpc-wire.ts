@@ -8,10 +8,11 @@ import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSet
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
 import { socketPathOf } from './arguments/endpoints.js';
-import type { CallOptions } from './arguments/options.js';
+import type { ClientCallOptions } from './arguments/options.js';
 import { checkRequest } from './arguments/request.js';
 import { Calls } from './calls/calls.js';
-import { ClientError } from './common/errors.js';
+import type { GrpcError } from './common/errors.js';
+import { grpcError } from './common/errors.js';
 import { leaseCallsOf, type Wire } from './common/wire-backend.js';
 import { runDispatchStream } from './dispatch.js';
 import { Renewals } from './renewals.js';
@@ -27,14 +28,12 @@ const LEASE_LOST_MESSAGES = {
   missing: 'etcdserver: requested lease not found',
 } as const;
 
-/** The abort reason of a lost lease. It has the same `code` as in an embedded store, and etcd's gRPC status. */
-class LeaseLoss extends ClientError {
-  override readonly code = 'lock-lost';
-}
-
-/** This function outlives a closed client, so it must be no closure of that client. */
-function lossOf(loss: keyof typeof LEASE_LOST_MESSAGES, options: ErrorOptions): LeaseLoss {
-  return new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options);
+/**
+ * Makes the abort reason of a lost lease, with the same `code` as in an embedded store, and etcd's gRPC status. This
+ * function outlives a closed client, so it must be no closure of that client.
+ */
+function lossOf(loss: keyof typeof LEASE_LOST_MESSAGES, options: ErrorOptions): GrpcError {
+  return grpcError(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], { ...options, code: 'lock-lost' });
 }
 
 export class GrpcWire implements Wire {
@@ -82,7 +81,7 @@ export class GrpcWire implements Wire {
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
-    options: CallOptions,
+    options: ClientCallOptions,
     onSend?: (isOutcomeUnknown: boolean) => void,
   ): Promise<Response> {
     // Only a transaction can contain messages that the application has built by hand.

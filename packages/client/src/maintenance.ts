@@ -2,13 +2,14 @@
 
 import { systemClock } from '@quorate/api';
 import type { Check, OptionChecks } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
 import { shareDeadline } from '@quorate/api/common';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
-import { checks, memberId, optionsOf } from './arguments/checks.js';
-import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
+import type { ClientCallOptions } from './arguments/options.js';
+import { CALL_CHECKS, memberId } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import { retryStreamOpen } from './calls/stream-retry.js';
-import { ClientError } from './common/errors.js';
+import { grpcError } from './common/errors.js';
 import { bufferOf } from './common/results.js';
 
 /** The status of the member that responded. */
@@ -43,7 +44,7 @@ export interface HashResult {
   readonly compactRevision: number;
 }
 
-export interface HashOptions extends CallOptions {
+export interface HashOptions extends ClientCallOptions {
   /** Revision up to which to hash. Default: the newest. */
   readonly revision?: number | undefined;
 }
@@ -73,8 +74,8 @@ export class Maintenance {
   }
 
   /** Returns the status of one member. Any member may respond, unless `options.endpoint` names one. */
-  async status(options?: CallOptions): Promise<Status> {
-    const validated = optionsOf('status', options, CALL_CHECKS);
+  async status(options?: ClientCallOptions): Promise<Status> {
+    const validated = checks.optionsOf('status', options, CALL_CHECKS);
     const lastWrite = validated.endpoint === undefined ? this.#calls.router?.lastWrite() : undefined;
     const response = await this.#calls.call(METHODS.Status, {}, validated);
 
@@ -99,31 +100,31 @@ export class Maintenance {
    * Streams a backup of one revision in chunks. If the connection is lost, the iterator throws and you must restart the
    * backup.
    */
-  snapshotPieces(options?: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
-    return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL_CHECKS));
+  snapshotPieces(options?: ClientCallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
+    return readSnapshot(this.#calls, checks.optionsOf('snapshotPieces', options, CALL_CHECKS));
   }
 
   /** Like snapshotPieces(), but yields only the bytes of each chunk. */
-  snapshot(options?: CallOptions): AsyncGenerator<Buffer, void, undefined> {
-    return bytesOf(readSnapshot(this.#calls, optionsOf('snapshot', options, CALL_CHECKS)));
+  snapshot(options?: ClientCallOptions): AsyncGenerator<Buffer, void, undefined> {
+    return bytesOf(readSnapshot(this.#calls, checks.optionsOf('snapshot', options, CALL_CHECKS)));
   }
 
   /** Returns a hash of one member's keys and their history. Members with the same data return the same hash. */
   async hash(options?: HashOptions): Promise<HashResult> {
-    const validated = optionsOf('hash', options, HASH_CHECKS);
+    const validated = checks.optionsOf('hash', options, HASH_CHECKS);
     const { revision } = validated;
     const left = await catchUp(this.#calls, validated);
     const { header, hash, compactRevision } = await this.#calls.call(METHODS.HashKV, { revision }, left);
     return { hash, compactRevision, revision: revision ?? header?.revision ?? 0 };
   }
 
-  async alarms(options?: CallOptions): Promise<readonly MemberAlarm[]> {
-    return await this.#alarms(optionsOf('alarms', options, CALL_CHECKS));
+  async alarms(options?: ClientCallOptions): Promise<readonly MemberAlarm[]> {
+    return await this.#alarms(checks.optionsOf('alarms', options, CALL_CHECKS));
   }
 
   /** Clears the given alarm, or all alarms if `alarm` is omitted. */
-  async disarm(alarm?: MemberAlarm, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('disarm', options, CALL_CHECKS);
+  async disarm(alarm?: MemberAlarm, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('disarm', options, CALL_CHECKS);
     const active = alarm === undefined ? await this.#alarms(validated) : [alarmOf(alarm)];
     for (const { memberId: memberID, alarm: kind } of active) {
       await this.#calls.call(METHODS.Alarm, { action: 'DEACTIVATE', memberID, alarm: kind }, validated);
@@ -131,27 +132,27 @@ export class Maintenance {
   }
 
   /** Defragments the store of the member at `options.endpoint`. Only etcd servers need defragmentation. */
-  async defragment(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL_CHECKS));
+  async defragment(options?: ClientCallOptions): Promise<void> {
+    await this.#calls.call(METHODS.Defragment, {}, checks.optionsOf('defragment', options, CALL_CHECKS));
   }
 
   /**
    * Makes another member the leader. Without `options.endpoint` the client looks for the current leader among its
    * endpoints.
    */
-  async moveLeader(targetId: bigint, options?: CallOptions): Promise<void> {
-    const validated = optionsOf('moveLeader', options, CALL_CHECKS);
+  async moveLeader(targetId: bigint, options?: ClientCallOptions): Promise<void> {
+    const validated = checks.optionsOf('moveLeader', options, CALL_CHECKS);
     const request = { targetID: memberId('targetId', targetId) };
     const endpoint = validated.endpoint ?? (await this.#leaderEndpoint(validated));
     await this.#calls.call(METHODS.MoveLeader, request, { ...validated, endpoint });
   }
 
-  async #alarms(options: CallOptions): Promise<readonly MemberAlarm[]> {
+  async #alarms(options: ClientCallOptions): Promise<readonly MemberAlarm[]> {
     const { alarms } = await this.#calls.call(METHODS.Alarm, { action: 'GET' }, options);
     return alarms.map(({ memberID, alarm }) => ({ memberId: memberID, alarm }));
   }
 
-  async #leaderEndpoint({ deadlineMs = STATUS_TIMEOUT_MS, ...options }: CallOptions): Promise<string> {
+  async #leaderEndpoint({ deadlineMs = STATUS_TIMEOUT_MS, ...options }: ClientCallOptions): Promise<string> {
     const call = { ...options, deadlineMs: Math.min(deadlineMs, STATUS_TIMEOUT_MS) };
     const results = await Promise.allSettled(
       this.#calls.origins.map(async (endpoint) => ({ endpoint, ...(await this.status({ ...call, endpoint })) })),
@@ -167,7 +168,7 @@ export class Maintenance {
 
     const reasons = results.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []));
     const message = `none of the endpoints is the leader${reasons.length > 0 ? `: ${reasons.join('; ')}` : ''}`;
-    throw new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', message);
+    throw grpcError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', message);
   }
 }
 
@@ -175,7 +176,7 @@ export class Maintenance {
 const STATUS_TIMEOUT_MS = 2_000;
 
 function alarmOf(given: unknown): MemberAlarm {
-  const { memberId: id, alarm } = optionsOf('alarm', given, ALARM_CHECKS);
+  const { memberId: id, alarm } = checks.optionsOf('alarm', given, ALARM_CHECKS);
   return { memberId: memberId('alarm.memberId', id), alarm: ALARM_CHECKS.alarm('alarm.alarm', alarm) };
 }
 
@@ -186,7 +187,7 @@ const CATCH_UP_MS = 1_000;
  * Waits until the preferred endpoint has applied the writes that went directly to the leader. Returns the options with
  * the remaining time.
  */
-async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
+async function catchUp(calls: Calls, options: ClientCallOptions): Promise<ClientCallOptions> {
   if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.highest)) return options;
   const left = shareDeadline(systemClock, options);
   const brief = { ...options, deadlineMs: Math.min(CATCH_UP_MS, (options.deadlineMs ?? Infinity) / 2) };
@@ -195,7 +196,7 @@ async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions>
   return { ...options, ...left() };
 }
 
-async function* readSnapshot(calls: Calls, given: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
+async function* readSnapshot(calls: Calls, given: ClientCallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
   const options = await catchUp(calls, given);
   const { stream, first } = await retryStreamOpen(
     calls,

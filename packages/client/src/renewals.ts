@@ -6,13 +6,15 @@
  * A renewal that is late is also sent over a spare connection. On a slow link, megabytes of the program's own requests
  * or responses may be ahead of it, partly in the kernel's buffers, where nothing can overtake them.
  */
+
 import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
-import type { CallOptions } from './arguments/options.js';
+import type { ClientCallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { retryStreamOpen } from './calls/stream-retry.js';
-import { ClientError, isTransient } from './common/errors.js';
+import type { GrpcError } from './common/errors.js';
+import { grpcError, isTransient } from './common/errors.js';
 import { abandonCall } from './transport/grpc-call.js';
 
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
@@ -109,13 +111,13 @@ export class Renewals {
   /**
    * Renews a lease on a stream of its own, because the options may name another endpoint. Retries until the deadline.
    */
-  async renewOnce(id: bigint, options: CallOptions): Promise<number> {
+  async renewOnce(id: bigint, options: ClientCallOptions): Promise<number> {
     return await retryStreamOpen(this.#calls, options, isTransient, (deadlineMs) =>
       this.#attempt(id, { ...options, deadlineMs }),
     );
   }
 
-  async #attempt(id: bigint, options: CallOptions): Promise<number> {
+  async #attempt(id: bigint, options: ClientCallOptions): Promise<number> {
     const stream = await this.#calls.stream(KEEP_ALIVE, {
       ...options,
       onUnresponsive: options.endpoint === undefined ? abandonCall : undefined,
@@ -161,6 +163,6 @@ export class Renewals {
   }
 }
 
-function noResponseError(): ClientError {
-  return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the lease renewal');
+function noResponseError(): GrpcError {
+  return grpcError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the lease renewal');
 }

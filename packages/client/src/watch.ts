@@ -9,15 +9,7 @@
  * client receives the last fragment, an event from a later revision, or a progress notification for that revision.
  */
 
-import {
-  type WatchOptions as CommonWatchOptions,
-  type KeyRange,
-  StoreWatch,
-  systemClock,
-  type WatchBatch,
-  type WatchEvent,
-  type WatchSettings,
-} from '@quorate/api';
+import { type KeyRange, type WatchBatch, type WatchSettings } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
 import {
   GRPC_CODES,
@@ -28,73 +20,23 @@ import {
   type Event as WireEvent,
 } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
-import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { ClusterGuard } from './common/cluster-guard.js';
 import { explainDenial } from './common/denials.js';
-import { ClientError, isTransient } from './common/errors.js';
+import type { GrpcError } from './common/errors.js';
+import { isGrpcError, isTransient } from './common/errors.js';
 import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { Cancellation } from './transport/cancellation.js';
 import { abandonCall, type GrpcCall } from './transport/grpc-call.js';
 
-/** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
-export interface WatchOptions extends CommonWatchOptions {
-  /** Whether to fail over to another member when the connected member has no leader. Default: true. */
-  readonly requireLeader?: boolean | undefined;
-}
-
 type Stream = ClientStream<WatchRequest, WatchResponse>;
-
-/**
- * An async iterable of a watch's events. You can loop over it only once. The loop ends when you break out, abort the
- * signal or close the client. If the watch cannot continue, the loop throws a ClientError.
- */
-export class Watch implements AsyncIterable<WatchEvent> {
-  readonly #watch: StoreWatch;
-  #streams: WatchStreams | undefined;
-
-  /** Created by Client.watch. */
-  constructor(calls: Calls, options: unknown) {
-    const watch = (range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> => {
-      this.#streams = new WatchStreams(calls, range, settings);
-      return this.#streams.batches();
-    };
-    this.#watch = new StoreWatch({ clock: systemClock, closed: calls.closing, watch }, options, DIALECT);
-  }
-
-  /**
-   * Next revision that the watch will report. For a watch without a start revision, the value is 0 until the server has
-   * created the watch.
-   */
-  get nextRevision(): number {
-    return this.#watch.nextRevision;
-  }
-
-  /** Number of times that the watch has opened a new stream after an error. */
-  get resumptions(): number {
-    return this.#streams?.resumptions ?? 0;
-  }
-
-  [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
-    return this.#watch[Symbol.asyncIterator]();
-  }
-
-  /**
-   * Yields events in batches, each with its revision. The first batch is empty and signals that the server has created
-   * the watch.
-   */
-  batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    return this.#watch.batches();
-  }
-}
 
 /** The streams that serve one watch, one after the other. */
 export class WatchStreams {
-  resumptions = 0;
   readonly #calls: Calls;
   readonly #range: KeyRange;
-  readonly #settings: WatchSettings & Pick<WatchOptions, 'requireLeader'>;
+  readonly #settings: WatchSettings;
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #clusterGuard = new ClusterGuard();
@@ -116,11 +58,11 @@ export class WatchStreams {
   }
 
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    const { signal, requireLeader = true, isChannel } = this.#settings;
+    const { signal, isChannel } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
     const onUnresponsive = (unresponsive: GrpcCall): void => void this.#failOverIfResumable(unresponsive);
-    const metadata = requireLeader ? { hasleader: 'true' } : {};
+    const metadata = { hasleader: 'true' };
     const call = { signal, metadata, onUnresponsive, isUrgent: isChannel, isSubscription: isChannel };
 
     while (!cancellation.isCanceled) {
@@ -139,7 +81,7 @@ export class WatchStreams {
         }
       } catch (error) {
         if (cancellation.isCanceled) return;
-        if (!(error instanceof ClientError) || !this.#canResumeAfter(error, wasCreated)) {
+        if (!isGrpcError(error) || !this.#canResumeAfter(error, wasCreated)) {
           throw explainDenial(error, this.#calls.user(), this.#range);
         }
       } finally {
@@ -147,7 +89,6 @@ export class WatchStreams {
       }
 
       this.#settings.onDoubt?.(true);
-      this.resumptions += 1;
       await cancellation.wait(backoff.nextMs(stream === undefined));
     }
   }
@@ -163,13 +104,13 @@ export class WatchStreams {
       try {
         await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request, { signal: this.#settings.signal });
       } catch (error) {
-        if (!(error instanceof ClientError) || error.code !== 'future-revision') return;
+        if (!isGrpcError(error) || error.code !== 'future-revision') return;
       }
     }
     abandonCall(unresponsive);
   }
 
-  #canResumeAfter(error: ClientError, wasCreated: boolean): boolean {
+  #canResumeAfter(error: GrpcError, wasCreated: boolean): boolean {
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch
     // reconnects, the watch retries instead of failing.
     const isAtCallsMax = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;

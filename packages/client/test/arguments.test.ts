@@ -1,8 +1,10 @@
 /** The client rejects invalid arguments before it sends anything, and copies valid ones. */
+
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { SERVICES } from '@quorate/proto';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Client, op, when } from '../src/index.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
 
@@ -60,13 +62,13 @@ describe('arguments', () => {
   });
 
   async function refused(work: () => unknown, message: RegExp): Promise<void> {
-    const told = { name: 'ClientError', outcome: 'invalid', grpcCode: 3, message };
+    const told = { name: 'StoreError', outcome: 'invalid', message };
     await assert.rejects(run(work), told);
     assert.deepEqual(received, []);
   }
 
   test('a missing or invalid key, prefix or range is rejected', async () => {
-    const kv = client.kv as unknown as Loose;
+    const kv = storeOf(client).kv as unknown as Loose;
     const user: { readonly id?: string } = {};
     for (const name of ['get', 'delete'] as const) {
       await refused(() => kv[name]?.(user.id), /^key is missing; expected a string or a Uint8Array/);
@@ -85,7 +87,7 @@ describe('arguments', () => {
     await refused(() => deleteRange({}), /^deleteRange requires/);
     await refused(() => deleteRange({ previous: true }), /^deleteRange requires/);
     await refused(() => deleteRange('d/'), /^deleteRange expects an options object, not 'd\/'/);
-    for (const ask of [deleteRange, range, scan, (options: unknown) => client.watch(options as object)]) {
+    for (const ask of [deleteRange, range, scan, (options: unknown) => storeOf(client).watch(options as object)]) {
       for (const field of ['key', 'prefix', 'from', 'to']) {
         await refused(() => ask({ [field]: user.id }), new RegExp(`${field} must not be undefined`));
         await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; expected`));
@@ -110,13 +112,13 @@ describe('arguments', () => {
   });
 
   test('a request selects all keys if its prefix or start key is empty', async () => {
-    await client.kv.range();
-    await client.kv.range({ limit: 5 });
-    await client.kv.scan({ keysOnly: true }).next();
-    await client.kv.deleteRange({ prefix: '' });
-    await client.kv.deleteRange({ from: '' });
-    await client.kv
-      .txn()
+    await storeOf(client).kv.range();
+    await storeOf(client).kv.range({ limit: 5 });
+    await storeOf(client).kv.scan({ keysOnly: true }).next();
+    await storeOf(client).kv.deleteRange({ prefix: '' });
+    await storeOf(client).kv.deleteRange({ from: '' });
+    await storeOf(client)
+      .kv.txn()
       .when(when.version({ prefix: '' }, '=', 1))
       .do(op.range({}), op.range({ prefix: '' }))
       .otherwise(op.delete({ prefix: '' }))
@@ -131,7 +133,7 @@ describe('arguments', () => {
   });
 
   test('invalid comparison operators and invalid value types are rejected', async () => {
-    const kv = client.kv as unknown as Loose;
+    const kv = storeOf(client).kv as unknown as Loose;
     const make = { ...op, ...when } as unknown as Loose;
     const values = [
       5,
@@ -168,8 +170,8 @@ describe('arguments', () => {
     const key = Buffer.from('key');
     const value = Buffer.from('value');
     const range = { key, rangeEnd: Buffer.from('kez') };
-    const txn = client.kv
-      .txn()
+    const txn = storeOf(client)
+      .kv.txn()
       .when(when.value(key, '=', value), when.version({ from: key, to: range.rangeEnd }, '=', 1), {
         key,
         value,
@@ -181,9 +183,9 @@ describe('arguments', () => {
         { requestDeleteRange: range },
         op.txn([when.absent(key)], [op.put(key, value)]),
       );
-    const watch = client.watch({ key }).batches();
-    const scan = client.kv.scan({ prefix: key });
-    const put = client.kv.put(key, value);
+    const watch = storeOf(client).watch({ key }).batches();
+    const scan = storeOf(client).kv.scan({ prefix: key });
+    const put = storeOf(client).kv.put(key, value);
     for (const buffer of [key, value, range.rangeEnd]) buffer.fill('*');
     await Promise.all([put, txn.commit(), scan.next(), watch.next()]);
     await watch.return();
@@ -213,8 +215,8 @@ describe('arguments', () => {
     }
     const owners = {
       client,
-      kv: client.kv,
-      leases: client.leases,
+      kv: storeOf(client).kv,
+      leases: storeOf(client).leases,
       cluster: client.cluster,
       maintenance: client.maintenance,
     };
@@ -228,7 +230,7 @@ describe('arguments', () => {
   });
 
   test('option errors suggest the closest valid name and never reveal secrets', async () => {
-    const kv = client.kv as unknown as Loose;
+    const kv = storeOf(client).kv as unknown as Loose;
     await refused(() => kv['put']?.('a', 'b', { leese: 5n }), /^put has no option 'leese'; did you mean lease\?$/);
     for (const put of [kv['put'], kv['create'], op.put as unknown as Loose['put']]) {
       await refused(
@@ -268,7 +270,7 @@ describe('arguments', () => {
   });
 
   test('a transaction rejects malformed operations and conditions', async () => {
-    const txn = client.kv.txn() as unknown as Loose;
+    const txn = storeOf(client).kv.txn() as unknown as Loose;
     await refused(
       () => txn['do']?.([op.get('a')]),
       /^operations\[0\] is \[Array\]; expected a single etcdserverpb.RequestOp/,

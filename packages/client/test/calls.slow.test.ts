@@ -1,4 +1,5 @@
 /** Tests what calls cost and leave behind: timers, listeners, writes, stacks and the life of the process. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { getEventListeners } from 'node:events';
@@ -10,6 +11,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { FrameType } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Link } from '@quorate/testkit/servers/link';
 import { Client, connect } from '../src/index.js';
 import { TestClock } from './clock.js';
@@ -66,7 +68,7 @@ test('requests that depend on an expired lease are canceled, and the connection 
   link.kept = [];
   const client = new Client({ endpoints: [link.endpoint] });
   t.after(() => Promise.all([client.close(), link.close(), server.stop()]));
-  const { signal } = await client.leases.grant(1, { keepAlive: false });
+  const { signal } = await storeOf(client).leases.grant(1, { keepAlive: false });
   const stop = new AbortController();
   const put = (value: string, options = {}): Promise<unknown> =>
     client.call(Put, { value: Buffer.from(value) }, options);
@@ -102,9 +104,9 @@ test("an error's stack names the function that made the call", async (t) => {
   const calls: readonly (() => Promise<unknown>)[] = [
     () => store.kv.put('a', 'b'),
     () => store.kv.get('a', { deadlineMs: 20 }),
-    () => store.client.kv.put('a', 'b'),
+    () => storeOf(store.client).kv.put('a', 'b'),
     () => store.client.maintenance.snapshot().next(),
-    () => nowhere.kv.get('a'),
+    () => storeOf(nowhere).kv.get('a'),
   ];
   for (const call of calls) assert.match((await failure(applicationCode(call))).stack ?? '', /applicationCode/);
 });
@@ -117,7 +119,7 @@ test('a client connects to a Unix socket or a Windows pipe', async (t) => {
   t.after(() => server.close(() => rmSync(folder, { recursive: true })));
   for (const endpoint of [`unix:${socket}`, `unix://${socket}`]) {
     const client = new Client({ endpoints: [endpoint] });
-    assert.equal(await client.kv.get('a'), undefined);
+    assert.equal(await storeOf(client).kv.get('a'), undefined);
     await client.close();
   }
   for (const endpoint of ['unix:', 'unix://']) {

@@ -1,10 +1,12 @@
 /** Tests calls to servers that do not exist, stop answering, shut down, or require authentication. */
+
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
 import { FrameType, Setting } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
 import { EtcdServers, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Client, connect, op } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
@@ -24,7 +26,7 @@ test('many calls can share an AbortSignal without causing a listener leak warnin
   const server = await fakeServer((stream) => succeed(stream));
   const client = new Client({ endpoints: [server.endpoint] });
   const { signal } = new AbortController();
-  await Promise.all(Array.from({ length: 20 }, () => client.kv.get('a', { signal })));
+  await Promise.all(Array.from({ length: 20 }, () => storeOf(client).kv.get('a', { signal })));
   process.off('warning', onWarning);
   assert.deepEqual(warnings, []);
   await client.close();
@@ -38,7 +40,7 @@ test('a connection is closed if the server stops reading and the pending call ha
     settings: [[Setting.initialWindowSize, 2 ** 30]],
     onRequest: (peer, id) => peer.write(frame(FrameType.windowUpdate, 0, 0, u32(2 ** 28)), success(id)),
   });
-  await client.kv.get('a');
+  await storeOf(client).kv.get('a');
   (await opened(1)).socket.pause();
   const request = { key: Buffer.from('a'), value: Buffer.alloc(32 * 2 ** 20) };
   await failure(client.call(Put, request, { deadlineMs: 500 }));
@@ -55,12 +57,12 @@ test('deadlines and pings still work after fake timers have been installed and r
     onRequest: (peer, id) => id === 1 && peer.write(success(id)),
   });
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
-  await client.kv.get('a');
+  await storeOf(client).kv.get('a');
   await failure(client.call(Put, {}, { deadlineMs: 1, signal: AbortSignal.abort() }));
   t.mock.timers.reset();
   const signal = AbortSignal.timeout(20_000);
-  const late = failure(client.kv.put('a', '1', { signal, deadlineMs: 100 }));
-  const lost = failure(client.kv.put('a', '1', { signal, deadlineMs: Infinity }));
+  const late = failure(storeOf(client).kv.put('a', '1', { signal, deadlineMs: 100 }));
+  const lost = failure(storeOf(client).kv.put('a', '1', { signal, deadlineMs: Infinity }));
   assert.deepEqual([(await late).grpcName, (await lost).grpcName], ['DEADLINE_EXCEEDED', 'UNAVAILABLE']);
 });
 
@@ -73,10 +75,10 @@ describe('call retries', () => {
     });
     const up = await fakeServer((stream) => succeed(stream));
     const client = new Client({ endpoints: [down.endpoint, up.endpoint] });
-    assert.equal(await client.kv.get('a'), undefined);
+    assert.equal(await storeOf(client).kv.get('a'), undefined);
     assert.equal(asked, 1);
     const writer = new Client({ endpoints: [down.endpoint, up.endpoint] });
-    const refused = await failure(writer.kv.put('a', '1'));
+    const refused = await failure(storeOf(writer).kv.put('a', '1'));
     assert.deepEqual([refused.etcdName, refused.outcome, asked], ['LeaderChanged', 'unknown', 2]);
     await Promise.all([client.close(), writer.close(), down.stop(), up.stop()]);
   });
@@ -90,7 +92,7 @@ describe('call retries', () => {
       else stream.session?.destroy();
     });
     const client = new Client({ endpoints: [server.endpoint] });
-    const lost = await failure(client.kv.put('a', '1'));
+    const lost = await failure(storeOf(client).kv.put('a', '1'));
     assert.deepEqual([lost.grpcName, lost.outcome, asked], ['UNAVAILABLE', 'unknown', 2]);
     await Promise.all([client.close(), server.stop()]);
   });
@@ -101,11 +103,13 @@ describe('call retries', () => {
     const silent = await fakeServer(() => clock.pass(100));
     const wrong = await fakeServer((stream) => stream.respond({ ':status': 404 }, { endStream: true }));
     const client = new Client({ endpoints: [silent.endpoint] });
-    const late = await failure(client.kv.put('a', '1', { deadlineMs: 100 }));
+    const late = await failure(storeOf(client).kv.put('a', '1', { deadlineMs: 100 }));
     assert.deepEqual([late.grpcName, late.outcome], ['DEADLINE_EXCEEDED', 'unknown']);
-    const read = await failure(client.kv.get('a', { deadlineMs: 100 }));
+    const read = await failure(storeOf(client).kv.get('a', { deadlineMs: 100 }));
     assert.deepEqual([read.grpcName, read.outcome], ['DEADLINE_EXCEEDED', 'rejected']);
-    const odd = await failure(client.kv.get('a', { endpoint: wrong.endpoint }));
+    const odd = await failure(
+      client.call(SERVICES['etcdserverpb.KV'].Range, { key: Buffer.from('a') }, { endpoint: wrong.endpoint }),
+    );
     assert.deepEqual([odd.grpcName, odd.outcome], ['UNIMPLEMENTED', 'invalid']);
     await Promise.all([client.close(), silent.stop(), wrong.stop()]);
   });
@@ -121,7 +125,7 @@ describe('call retries', () => {
       mute.listen(0, '127.0.0.1', resolve);
     });
     const client = new Client({ endpoints: [down.endpoint, `127.0.0.1:${(mute.address() as AddressInfo).port}`] });
-    const late = await failure(client.kv.get('a', { deadlineMs: 10 }));
+    const late = await failure(storeOf(client).kv.get('a', { deadlineMs: 10 }));
     await Promise.all([client.close(), down.stop()]);
     mute.close();
     assert.deepEqual([late.grpcName, late.etcdName], ['UNAVAILABLE', 'NoLeader']);
@@ -136,7 +140,7 @@ describe('call retries', () => {
     const server = await fakeServer((stream) => refuse(stream, 5, 'etcdserver: requested lease not found'));
     const endpoints = [`127.0.0.1:${(mute.address() as AddressInfo).port}`, server.endpoint];
     const client = new Client({ endpoints, connectTimeoutMs: 100 });
-    assert.equal((await failure(client.kv.put('a', '1'))).etcdName, 'LeaseNotFound');
+    assert.equal((await failure(storeOf(client).kv.put('a', '1'))).etcdName, 'LeaseNotFound');
     await Promise.all([client.close(), server.stop()]);
     for (const socket of sockets) socket.destroy();
     mute.close();
@@ -147,10 +151,10 @@ describe('call retries', () => {
     const waiting = new Client({ endpoints: members.endpoints, keepAliveMs: 50, keepAliveTimeoutMs: 200 });
     // A write with a request id would be repeated until its deadline.
     withoutRequestIds(t, waiting);
-    await waiting.kv.get('a');
+    await storeOf(waiting).kv.get('a');
     members.member(0).pause();
     try {
-      const lost = await failure(waiting.kv.put('a', '1'));
+      const lost = await failure(storeOf(waiting).kv.put('a', '1'));
       assert.deepEqual([lost.grpcName, lost.outcome], ['UNAVAILABLE', 'unknown']);
     } finally {
       members.member(0).resume();
@@ -161,7 +165,7 @@ describe('call retries', () => {
 
   test('invalid options are rejected immediately', () => {
     for (const endpoints of [[], ['nonsense'], ['host:0'], ['ftp://a:1']]) {
-      assert.throws(() => new Client({ endpoints }), { name: 'ClientError', outcome: 'invalid' });
+      assert.throws(() => new Client({ endpoints }), { name: 'StoreError', outcome: 'invalid' });
     }
     assert.throws(() => new Client({ endpoints: ['a:1'], callTimeoutMs: 0 }), { outcome: 'invalid' });
     const endpoints = ['a:1'];
@@ -187,7 +191,7 @@ describe('call retries', () => {
     ];
     for (const [message, options] of wrong) {
       const construct = (): Client => new Client(options as ConstructorParameters<typeof Client>[0]);
-      assert.throws(construct, { name: 'ClientError', outcome: 'invalid', message: new RegExp(`^${message}`) });
+      assert.throws(construct, { name: 'StoreError', outcome: 'invalid', message: new RegExp(`^${message}`) });
     }
   });
 });
@@ -196,10 +200,10 @@ describe('etcd with TLS or authentication', { skip: skipOf('etcd') }, () => {
   test('the client connects over TLS if it trusts the server', async () => {
     const servers = await startServers('etcd', { scheme: 'https', flags: { 'auto-tls': 'true' } });
     const trusting = new Client({ endpoints: servers.endpoints, tls: { rejectUnauthorized: false } });
-    await trusting.kv.put('a', 'b');
-    assert.equal((await trusting.kv.get('a'))?.value.toString(), 'b');
+    await storeOf(trusting).kv.put('a', 'b');
+    assert.equal((await storeOf(trusting).kv.get('a'))?.value.toString(), 'b');
     const strict = new Client({ endpoints: servers.endpoints, callTimeoutMs: 500 });
-    assert.deepEqual((await failure(strict.kv.put('a', 'c'))).outcome, 'rejected');
+    assert.deepEqual((await failure(storeOf(strict).kv.put('a', 'c'))).outcome, 'rejected');
     await Promise.all([trusting.close(), strict.close()]);
     await servers.stop();
   });
@@ -211,18 +215,18 @@ describe('etcd with TLS or authentication', { skip: skipOf('etcd') }, () => {
     const { endpoints } = servers;
     const client = new Client({ endpoints, auth: { user: 'root', password: 'secret' } });
     // Authentication is still disabled, so this put needs no token.
-    await client.kv.put('a', '0');
+    await storeOf(client).kv.put('a', '0');
     await client.call(auth.UserAdd, { name: 'root', password: 'secret' });
     await client.call(auth.RoleAdd, { name: 'root' });
     await client.call(auth.UserGrantRole, { user: 'root', role: 'root' });
     await client.call(auth.AuthEnable, {});
-    await client.kv.put('a', '1');
+    await storeOf(client).kv.put('a', '1');
     // Adding a user invalidates all existing auth tokens, so the next put needs a new token.
     await client.call(auth.UserAdd, { name: 'other', password: 'x' });
-    await client.kv.put('a', '2');
+    await storeOf(client).kv.put('a', '2');
     const wrong = new Client({ endpoints, auth: { user: 'root', password: 'wrong' } });
-    assert.deepEqual((await failure(wrong.kv.put('a', '3'))).etcdName, 'AuthFailed');
-    assert.equal((await client.kv.get('a'))?.value.toString(), '2');
+    assert.deepEqual((await failure(storeOf(wrong).kv.put('a', '3'))).etcdName, 'AuthFailed');
+    assert.equal((await storeOf(client).kv.get('a'))?.value.toString(), '2');
     await Promise.all([client.close(), wrong.close()]);
     await servers.stop();
   });
@@ -242,10 +246,11 @@ for (const kind of KINDS) {
         await client.maintenance.moveLeader(follower);
         assert.deepEqual(await client.maintenance.alarms(), []);
         await client.maintenance.disarm();
-        await client.kv.put('a', 'b');
+        await storeOf(client).kv.put('a', 'b');
         // Each member hashes its own state, so make sure that every member has caught up. A linearizable read does
         // that.
-        for (const endpoint of servers.endpoints) await client.kv.get('a', { endpoint });
+        for (const endpoint of servers.endpoints)
+          await client.call(SERVICES['etcdserverpb.KV'].Range, { key: Buffer.from('a') }, { endpoint });
         const hashes = await Promise.all(
           servers.endpoints.map((endpoint) => client.maintenance.hash({ endpoint, revision: 2 })),
         );
@@ -268,7 +273,7 @@ test('a write whose response is lost is never retried on etcd', { skip: skipOf('
   t.after(() => servers.stop());
   const relay = await Relay.to(t, servers.member(0).address);
   // connect() asks whether the cluster takes request ids, and a Client finds out with its first write.
-  const clients = [await connect(relay.endpoint), new Client({ endpoints: [relay.endpoint] })];
+  const clients = [await connect(relay.endpoint), storeOf(new Client({ endpoints: [relay.endpoint] }))];
   t.after(() => Promise.all(clients.map((client) => client.close())));
   for (const [at, { kv }] of clients.entries()) {
     relay.loseNext();
@@ -285,16 +290,16 @@ test('a closed client releases its resources and makes no further calls', async 
   const servers = await startServers('quorate');
   await waitUntil(() => sockets() === 0, 'no other test has sockets');
   const client = new Client({ endpoints: servers.endpoints });
-  await client.leases.grant(60);
+  await storeOf(client).leases.grant(60);
   const watching = (async () => {
-    for await (const _ of client.watch());
+    for await (const _ of storeOf(client).watch());
   })();
-  await client.kv.put('a', 'b');
+  await storeOf(client).kv.put('a', 'b');
   await client.close();
   await watching;
   await client.close();
   assert.equal(sockets(), 0);
-  const late = await failure(client.kv.txn().do(op.get('a')).commit());
+  const late = await failure(storeOf(client).kv.txn().do(op.get('a')).commit());
   assert.deepEqual([late.grpcName, late.outcome], ['CANCELED', 'rejected']);
   await servers.stop();
 });

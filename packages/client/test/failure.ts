@@ -1,13 +1,13 @@
 /** Helper for tests of errors. */
 import assert from 'node:assert/strict';
-import { ClientError } from '../src/index.js';
+import { StoreError } from '../src/index.js';
 
 /** Returns the error with which `work` rejects. */
-export async function failure(work: Promise<unknown>): Promise<ClientError> {
+export async function failure(work: Promise<unknown>): Promise<StoreError> {
   try {
     await work;
   } catch (error) {
-    assert.ok(error instanceof ClientError, String(error));
+    assert.ok(error instanceof StoreError, String(error));
     return error;
   }
   return assert.fail('it should have failed');

@@ -3,14 +3,15 @@
  * lease-terms.slow.test.ts.
  */
 
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { Client } from '../src/index.js';
 
 const client = new Client({ endpoints: process.argv.slice(2) });
 // On a busy machine, a lease of one second may end before its first write.
 const signal = await waitUntil(async () => {
-  const lease = await client.leases.grant(1);
-  await client.kv.put('holder', 'early', { signal: lease.signal });
+  const lease = await storeOf(client).leases.grant(1);
+  await storeOf(client).kv.put('holder', 'early', { signal: lease.signal });
   return lease.signal;
 });
 await new Promise((resolve) => process.send?.('holding', resolve));
@@ -18,7 +19,7 @@ await new Promise((resolve) => process.send?.('holding', resolve));
 // already expired.
 const late = new Promise<string>((resolve) => {
   setTimeout(() => {
-    const written = client.kv.put('holder', 'late', { signal });
+    const written = storeOf(client).kv.put('holder', 'late', { signal });
     written.then(
       () => resolve('written'),
       (error: { readonly outcome: string }) => resolve(error.outcome),

@@ -2,6 +2,7 @@
  * A client never considers a lease valid for longer than the server does. The lease's signal aborts as soon as the
  * lease ends.
  */
+
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +12,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
-import { Client, ClientError, type Lease } from '../src/index.js';
+import { storeOf } from '@quorate/testkit/common/store-of';
+import { Client, type Lease, StoreError } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
@@ -61,14 +63,16 @@ describe('lease expiry', () => {
   async function live(clock: TestClock, ms: number, clients: readonly Client[] = [client]): Promise<void> {
     for (let leftMs = ms; leftMs > 0; leftMs -= TICK_MS) {
       clock.pass(TICK_MS);
-      await Promise.all(clients.map((one) => one.kv.get('a')));
+      await Promise.all(clients.map((one) => storeOf(one).kv.get('a')));
     }
   }
 
   /** Advances the clock through the client's backoff until it has reconnected. */
   async function reconnected(clock: TestClock): Promise<void> {
     let isAnswered = false;
-    void client.kv.get('a').then(() => (isAnswered = true));
+    void storeOf(client)
+      .kv.get('a')
+      .then(() => (isAnswered = true));
     await waitUntil(() => {
       clock.pass(10);
       return isAnswered;
@@ -78,20 +82,20 @@ describe('lease expiry', () => {
   test('a pending write is canceled if its lease expires while the event loop is blocked', async (t) => {
     const clock = new TestClock(t);
     for (let turns = 0; turns < 40; turns += 8) {
-      const { signal } = await client.leases.grant(1);
-      const late = failure(client.kv.put('a', 'late', { signal }));
+      const { signal } = await storeOf(client).leases.grant(1);
+      const late = failure(storeOf(client).kv.put('a', 'late', { signal }));
       // Let the put advance by a different number of microtasks in each run before its lease expires. Some runs thus
       // catch the request while it is buffered but not yet written to the socket.
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
       clock.stall(TTL_MS);
       assert.equal(signal.aborted, true);
-      assert.throws(() => signal.throwIfAborted(), { name: 'ClientError', grpcName: 'NOT_FOUND' });
+      assert.throws(() => signal.throwIfAborted(), { name: 'StoreError', grpcName: 'NOT_FOUND' });
       const { grpcName, outcome, cause } = await late;
       assert.deepEqual([grpcName, outcome, cause], ['CANCELED', 'rejected', signal.reason]);
       await reconnected(clock);
     }
     // A request that does not depend on the lease still succeeds.
-    await client.kv.put('a', 'free');
+    await storeOf(client).kv.put('a', 'free');
     assert.deepEqual(puts, ['free']);
   });
 
@@ -111,10 +115,10 @@ describe('lease expiry', () => {
     const clock = new TestClock(t);
     const grantedMs = clock.nowMs;
     const leases = {
-      unkept: await client.leases.grant(1, { keepAlive: false }),
-      stopped: await client.leases.grant(1),
-      renewed: await client.leases.grant(1, { keepAlive: false }),
-      kept: await client.leases.grant(1),
+      unkept: await storeOf(client).leases.grant(1, { keepAlive: false }),
+      stopped: await storeOf(client).leases.grant(1),
+      renewed: await storeOf(client).leases.grant(1, { keepAlive: false }),
+      kept: await storeOf(client).leases.grant(1),
     };
     const ends: Record<string, number> = {};
     for (const [name, { signal }] of Object.entries(leases)) {
@@ -122,16 +126,16 @@ describe('lease expiry', () => {
     }
     leases.stopped.stopKeepAlive();
     await live(clock, TTL_MS / 2);
-    assert.equal(await client.leases.keepAliveOnce(leases.renewed.id), 1);
+    assert.equal(await storeOf(client).leases.keepAliveOnce(leases.renewed.id), 1);
     await live(clock, 2 * TTL_MS);
     // The client leaves 1 % of the time as a margin for the drift of clocks.
     assert.deepEqual(ends, { unkept: 990, stopped: 990, renewed: TTL_MS / 2 + 990 });
-    assert.ok(leases.renewed.signal.reason instanceof ClientError);
+    assert.ok(leases.renewed.signal.reason instanceof StoreError);
   });
 
   test("a lease's AbortSignal fires on expiry if revoking the lease failed", async (t) => {
     const clock = new TestClock(t);
-    const lease = await client.leases.grant(1);
+    const lease = await storeOf(client).leases.grant(1);
     const revoked = failure(lease.revoke({ deadlineMs: 100 }));
     await waitUntil(() => revocations === 1, 'the server has the request');
     clock.pass(100);
@@ -151,7 +155,7 @@ describe('lease expiry', () => {
       return decode(bytes);
     });
     const clients = Array.from({ length: 16 }, () => new Client({ endpoints: [server.endpoint] }));
-    const firsts = await Promise.all(clients.map((one) => one.leases.grant(1)));
+    const firsts = await Promise.all(clients.map((one) => storeOf(one).leases.grant(1)));
     // Wait until every client has renewed once, so that its keep-alive stream is open.
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
@@ -165,7 +169,7 @@ describe('lease expiry', () => {
           firsts[turns]?.stopKeepAlive();
         })();
       };
-      seconds.push(await one.leases.grant(1));
+      seconds.push(await storeOf(one).leases.grant(1));
     }
     patched.mock.restore();
     await live(clock, 2 * TTL_MS, clients);
@@ -177,7 +181,7 @@ describe('lease expiry', () => {
   test('the client waits for a slow renewal for as long as the lease is valid', async (t) => {
     const clock = new TestClock(t);
     [ttlSeconds, renewalMs] = [6, 1_700];
-    const lease = await client.leases.grant(6);
+    const lease = await storeOf(client).leases.grant(6);
     await live(clock, 7_500);
     assert.equal(lease.signal.aborted, false);
     // Each of the three renewals is late, so it also takes the spare connection.

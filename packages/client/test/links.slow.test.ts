@@ -1,4 +1,5 @@
 /** Tests the client with slow, silent or broken connections, and with a blocked event loop. */
+
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,9 +9,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Link } from '@quorate/testkit/servers/link';
-import { Client, type ClientError } from '../src/index.js';
+import type { StoreError } from '../src/index.js';
+import { Client } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
@@ -31,10 +35,12 @@ describe('connections', () => {
     const server = await answeringServer(() => ({}));
     for (let turns = 0; turns < 30; turns += 1) {
       const client = new Client({ endpoints: [server.endpoint] });
-      const asked = client.kv.get('a').then(
-        () => undefined,
-        (error: { readonly grpcName: string }) => error.grpcName,
-      );
+      const asked = storeOf(client)
+        .kv.get('a')
+        .then(
+          () => undefined,
+          (error: { readonly grpcName: string }) => error.grpcName,
+        );
       for (let turn = 0; turn < turns % 6; turn += 1) await new Promise(setImmediate);
       await client.close();
       assert.ok([undefined, 'CANCELED'].includes(await asked));
@@ -49,13 +55,15 @@ describe('connections', () => {
     const rejected: string[] = [];
     for (let round = 0; round < 12; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      await client.kv.get('a');
+      await storeOf(client).kv.get('a');
       const stop = new AbortController();
       const writes = Array.from({ length: 20 }, async (_, index) => {
         const end = `the end of ${round} ${index}.`;
-        await client.kv.put('a', `${'x'.repeat(1_000)}${end}`, { signal: stop.signal }).catch((error: ClientError) => {
-          if (error.outcome === 'rejected') rejected.push(end);
-        });
+        await storeOf(client)
+          .kv.put('a', `${'x'.repeat(1_000)}${end}`, { signal: stop.signal })
+          .catch((error: StoreError) => {
+            if (error.outcome === 'rejected') rejected.push(end);
+          });
       });
       // Cancel the writes before the turn's socket write, right after that write, or a turn later.
       for (let turn = 0; turn < round % 3; turn += 1) await new Promise(setImmediate);
@@ -95,7 +103,7 @@ describe('connections', () => {
       keepAliveTimeoutMs: 50,
     });
     withoutRequestIds(t, client);
-    const first = client.kv.get('a');
+    const first = storeOf(client).kv.get('a');
     busy(200);
     t.mock.timers.tick(intervalMs);
     assert.equal(await first, undefined);
@@ -104,7 +112,7 @@ describe('connections', () => {
     // never sent.
     const nowMs = performance.now();
     const standing = t.mock.method(performance, 'now', () => nowMs);
-    const second = client.kv.put('a', 'b', { deadlineMs: 100 });
+    const second = storeOf(client).kv.put('a', 'b', { deadlineMs: 100 });
     await new Promise(setImmediate);
     standing.mock.restore();
     assert.ok(
@@ -126,8 +134,8 @@ describe('connections', () => {
     const link = await Link.to(server.endpoint);
     link.bytesPerSecond = 500_000;
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 60, keepAliveTimeoutMs: 120 });
-    assert.deepEqual((await client.kv.get('a'))?.value, value);
-    await client.kv.put('a', value);
+    assert.deepEqual((await storeOf(client).kv.get('a'))?.value, value);
+    await storeOf(client).kv.put('a', value);
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
@@ -138,14 +146,14 @@ describe('connections', () => {
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 50, keepAliveTimeoutMs: 100 });
     withoutRequestIds(t, client);
-    const first = failure(client.kv.put('a', '1'));
+    const first = failure(storeOf(client).kv.put('a', '1'));
     await waitUntil(() => sessions.size === 1, 'the first call is there');
     for (const session of sessions) session?.goaway();
     await waitUntil(async () => {
-      const early = await Promise.race([failure(client.kv.put('a', '2', { deadlineMs: 20 })), first]);
+      const early = await Promise.race([failure(storeOf(client).kv.put('a', '2', { deadlineMs: 20 })), first]);
       return early.grpcName === 'DEADLINE_EXCEEDED' && sessions.size === 2;
     }, 'a second connection is in use');
-    const second = failure(client.kv.put('a', '2'));
+    const second = failure(storeOf(client).kv.put('a', '2'));
     link.isSilent = true;
     for (const lost of await Promise.all([first, second])) {
       assert.deepEqual([lost.grpcName, lost.outcome], ['UNAVAILABLE', 'unknown']);
@@ -159,8 +167,8 @@ describe('connections', () => {
     const silent = await fakeServer(() => clock.pass(100));
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [silent.endpoint, server.endpoint] });
-    assert.equal((await failure(client.kv.put('a', 'b', { deadlineMs: 100 }))).grpcName, 'DEADLINE_EXCEEDED');
-    await client.kv.put('a', 'b', { deadlineMs: 5_000 });
+    assert.equal((await failure(storeOf(client).kv.put('a', 'b', { deadlineMs: 100 }))).grpcName, 'DEADLINE_EXCEEDED');
+    await storeOf(client).kv.put('a', 'b', { deadlineMs: 5_000 });
     await Promise.all([client.close(), silent.stop(), server.stop()]);
   });
 
@@ -168,8 +176,10 @@ describe('connections', () => {
     const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [learner.endpoint, server.endpoint] });
-    await client.kv.put('a', 'b');
-    const asked = await failure(client.kv.get('a', { endpoint: learner.endpoint }));
+    await storeOf(client).kv.put('a', 'b');
+    const asked = await failure(
+      client.call(SERVICES['etcdserverpb.KV'].Range, { key: Buffer.from('a') }, { endpoint: learner.endpoint }),
+    );
     assert.equal(asked.etcdName, 'NotSupportedForLearner');
     await Promise.all([client.close(), learner.stop(), server.stop()]);
   });
@@ -182,10 +192,10 @@ describe('connections', () => {
     );
     t.after(() => Promise.all([...clients.map((client) => client.close()), learner.stop(), server.stop()]));
     const [watching, renewing, alone] = clients as [Client, Client, Client];
-    assert.deepEqual((await watching.watch({ key: 'a' }).batches().next()).value?.events, []);
-    assert.equal(await renewing.leases.keepAliveOnce(1n), 5);
-    assert.equal((await failure(alone.kv.get('a'))).kind, 'invalid');
-    assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
+    assert.deepEqual((await storeOf(watching).watch({ key: 'a' }).batches().next()).value?.events, []);
+    assert.equal(await storeOf(renewing).leases.keepAliveOnce(1n), 5);
+    assert.equal((await failure(storeOf(alone).kv.get('a'))).kind, 'invalid');
+    assert.equal((await failure(storeOf(alone).watch({ key: 'a' }).batches().next())).kind, 'invalid');
   });
 
   test('a read fails with "unavailable" while the client\'s only endpoint is a learner', async (t) => {
@@ -198,9 +208,9 @@ describe('connections', () => {
     t.after(() => Promise.all([client.close(), server.stop()]));
     const kindAfter = async (serializable: boolean): Promise<string> => {
       isLearner = false;
-      await client.kv.get('a', serializable ? { consistency: 'serializable' } : {});
+      await storeOf(client).kv.get('a', serializable ? { consistency: 'serializable' } : {});
       isLearner = true;
-      return (await failure(client.kv.get('a'))).kind;
+      return (await failure(storeOf(client).kv.get('a'))).kind;
     };
     // A learner serves the first of these reads too.
     assert.deepEqual([await kindAfter(true), await kindAfter(false)], ['invalid', 'unavailable']);
@@ -213,7 +223,7 @@ describe('connections', () => {
     ];
     const server = await answeringServer(() => ({ kvs }));
     const client = new Client({ endpoints: [server.endpoint] });
-    const { keyValues } = await client.kv.range();
+    const { keyValues } = await storeOf(client).kv.range();
     for (const { key, value } of keyValues) {
       for (const bytes of [key, value]) assert.ok(bytes.buffer.byteLength < 2 * bytes.length + 10_000);
     }

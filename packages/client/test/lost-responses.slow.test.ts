@@ -1,10 +1,13 @@
 /** Tests what a caller of connect() gets from a real member when the response to a write is lost. */
+
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { RequestIdIssuer, systemClock } from '@quorate/api';
 import { withFallback } from '@quorate/api/common';
+import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { wireOf } from '../src/client.js';
@@ -83,9 +86,13 @@ describe('retries after a lost response', () => {
       keepAliveTimeoutMs: 600_000,
     });
     t.after(() => Promise.all([client.close(), link.close()]));
-    await client.kv.get('app/first', { endpoint: link.endpoint });
+    await client.call(
+      SERVICES['etcdserverpb.KV'].Range,
+      { key: Buffer.from('app/first') },
+      { endpoint: link.endpoint },
+    );
     link.isSilent = true;
-    await client.kv.put('app/first', '');
+    await storeOf(client).kv.put('app/first', '');
     assert.equal(await versionOf('app/first'), 1);
   });
 
@@ -144,7 +151,7 @@ describe('retries after a lost response', () => {
     const { id } = await store.leases.grant({ ttlMs: 600_000, keepAlive: false });
     assert.deepEqual([await root.leases.list(), relay.writes], [[id], 2]);
     relay.loseNext();
-    await store.client.leases.revoke(id);
+    await storeOf(store.client).leases.revoke(id);
     assert.deepEqual([await root.leases.list(), relay.writes], [[], 2]);
   });
 

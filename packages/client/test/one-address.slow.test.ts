@@ -1,4 +1,5 @@
 /** Tests a client that has one address for several members: a balancer's, or a name's. */
+
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { Socket } from 'node:net';
@@ -6,6 +7,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { rotatingLookup } from '@quorate/api/lookups';
 import { GRPC_CODES } from '@quorate/proto';
 import { freePorts, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Link } from '@quorate/testkit/servers/link';
 import { Client } from '../src/index.js';
 import { searchOnce } from '../src/search.js';
@@ -36,7 +38,7 @@ async function behindBalancer(t: TestContext, ...targets: readonly { readonly li
   const endpoints = [balancer.endpoint];
   const client = new Client({ endpoints, callTimeoutMs: 20_000, keepAliveMs: 600_000, backoffMaxMs: 50 });
   t.after(() => client.close().then(() => balancer.close()));
-  await client.kv.get('a');
+  await storeOf(client).kv.get('a');
   return { client, counts };
 }
 
@@ -45,16 +47,16 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     const [cutOff, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, cutOff, cutOff, sound);
     cutOff.refuses = (method) => method !== 'Status';
-    assert.equal((await client.kv.put('a', '1')).revision, 2);
+    assert.equal((await storeOf(client).kv.put('a', '1')).revision, 2);
     await waitUntil(() => cutOff.link.connections === 0, 'the old connections are closed');
   });
 
   test('a client switches away from an unresponsive member without losing its lease', async (t) => {
     const [frozen, sound] = [await member(t, 1), await member(t, 2)];
     const { client } = await behindBalancer(t, frozen, frozen, sound);
-    const { signal } = await client.leases.grant(6);
+    const { signal } = await storeOf(client).leases.grant(6);
     frozen.link.isSilent = true;
-    assert.equal((await client.kv.range({})).revision, 2);
+    assert.equal((await storeOf(client).kv.range({})).revision, 2);
     await waitUntil(() => sound.seen.includes('LeaseKeepAlive') || signal.aborted, 'the lease is renewed or lost');
     assert.equal(signal.aborted, false);
   });
@@ -64,14 +66,14 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     const { client } = await behindBalancer(t, own, other);
     other.refuses = () => true;
     own.refuses = () => other.seen.length < 2;
-    assert.equal((await client.kv.range({})).revision, 1);
+    assert.equal((await storeOf(client).kv.range({})).revision, 1);
   });
 
   test('a burst of rejected calls causes only a few reconnections', async (t) => {
     const lone = await member(t, 1);
     const { client, counts } = await behindBalancer(t, lone);
     lone.refuses = (method) => method !== 'Status' && counts.dials < 3;
-    await Promise.all(Array.from({ length: 100 }, () => client.kv.get('a')));
+    await Promise.all(Array.from({ length: 100 }, () => storeOf(client).kv.get('a')));
     assert.ok(counts.dials < 10, `${counts.dials} connections`);
     await waitUntil(() => lone.link.connections === 1, 'the spare connections are closed');
   });
@@ -80,7 +82,7 @@ describe('members behind a single address', { concurrency: true, timeout: 30_000
     const [slow, same] = [await member(t, 1), await member(t, 1)];
     const { client } = await behindBalancer(t, slow, same);
     slow.link.isSilent = true;
-    const read = client.kv.get('k'.repeat(20_000));
+    const read = storeOf(client).kv.get('k'.repeat(20_000));
     await waitUntil(() => same.seen.length >= 2, 'the client has looked twice');
     slow.link.isSilent = false;
     await read;
@@ -92,7 +94,8 @@ test('concurrent connection attempts to the same host name share a DNS lookup', 
   const lookup = t.mock.method(dns, 'lookup', () => undefined);
   const client = new Client({ endpoints: ['slow.invalid:1'], connectTimeoutMs: 5, backoffMs: 1 });
   t.after(() => client.close());
-  for (const _ of [0, 1]) assert.equal((await failure(client.kv.get('a', { deadlineMs: 100 }))).kind, 'unavailable');
+  for (const _ of [0, 1])
+    assert.equal((await failure(storeOf(client).kv.get('a', { deadlineMs: 100 }))).kind, 'unavailable');
   assert.equal(lookup.mock.callCount(), 1);
 });
 

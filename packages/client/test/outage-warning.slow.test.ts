@@ -101,7 +101,7 @@ test('an outage keeps no process alive', async () => {
   const [port] = await freePorts(1);
   const program = `const { Client } = await import('${new URL('../src/index.js', import.meta.url).href}');
     const client = new Client({ endpoints: ['127.0.0.1:${port}'] });
-    await client.kv.get('a', { deadlineMs: 300 }).catch(({ code }) => console.log(code));`;
+    await client.cluster.members({ deadlineMs: 300 }).catch(({ code }) => console.log(code));`;
   const ended = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
     timeout: 30_000,
   });

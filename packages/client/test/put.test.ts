@@ -1,10 +1,11 @@
 /** Tests which request carries a put. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BasicStore } from '@quorate/api/internal';
 import { ETCD_ERRORS } from '@quorate/proto';
+import { grpcError } from '../src/common/errors.js';
 import { type Wire, WireBackend } from '../src/common/wire-backend.js';
-import { ClientError } from '../src/index.js';
 
 /** Returns the methods that a small put, a large one, one with a time to live and one with a lease call. */
 async function methodsAt(isQuorate: boolean): Promise<readonly string[]> {
@@ -29,7 +30,7 @@ test('put() writes large or leased values without a transaction when the server 
 test('put() with a TTL still succeeds after the Quorate server is replaced by etcd', async () => {
   const { grpcCode, text } = ETCD_ERRORS.LeaseProvided;
   const call = async ({ name }: { name: string }): Promise<object> => {
-    if (name === 'Put') throw new ClientError(grpcCode, 'invalid', text);
+    if (name === 'Put') throw grpcError(grpcCode, 'invalid', text);
     return { header: { revision: 5 }, responses: [] };
   };
   const { kv } = new BasicStore(new WireBackend({ takesAnyValue: true, isQuorate: true, call } as unknown as Wire));

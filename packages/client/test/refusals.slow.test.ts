@@ -1,13 +1,16 @@
 /** Tests the client at limits and refusals: its own, a proxy's, and a member's. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
-import { ETCD_ERRORS, WatchResponse } from '@quorate/proto';
+import { ETCD_ERRORS, SERVICES, WatchResponse } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Client, type ClientOptions, ClientStore, connect } from '../src/index.js';
 import { frameOf } from '../src/transport/framing.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
+import { streamsOf } from './streams.js';
 
 const FULL = "too many requests and watches: this member's heap allows 1024 bytes";
 
@@ -27,8 +30,8 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       else refuse(stream, 14, `etcdserver: ${text}`);
     });
     const client = clientOf(t, server, { backoffMs: 1 });
-    await client.kv.put('a', '1');
-    assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
+    await storeOf(client).kv.put('a', '1');
+    assert.equal((await failure(storeOf(client).kv.put('a', '2'))).kind, 'outcome-unknown');
   });
 
   test('a write is retried if a server that names no refusal returns RESOURCE_EXHAUSTED, but not UNAVAILABLE', async (t) => {
@@ -38,7 +41,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       if (status === 0) succeed(stream);
       else refuse(stream, status, FULL);
     });
-    const { kv } = clientOf(t, server, { backoffMs: 1 });
+    const { kv } = storeOf(clientOf(t, server, { backoffMs: 1 }));
     await kv.put('a', '1');
     assert.equal((await failure(kv.put('a', '2'))).kind, 'outcome-unknown');
   });
@@ -50,7 +53,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       const status = { 'grpc-status': 8, 'grpc-message': 'new words', 'quorate-refusal': codes.shift() };
       stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
     });
-    const { kv } = clientOf(t, server, { backoffMs: 1 });
+    const { kv } = storeOf(clientOf(t, server, { backoffMs: 1 }));
     await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', refusal: 'RateLimited' });
     await assert.rejects(kv.put('a', '1'), { kind: 'outcome-unknown' });
   });
@@ -62,7 +65,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       const status = { 'grpc-status': 8, 'grpc-message': ETCD_ERRORS.NoSpace.text, ...codes.shift() };
       stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
     });
-    const { kv } = clientOf(t, server);
+    const { kv } = storeOf(clientOf(t, server));
     for (const outcome of ['rejected', 'unknown']) {
       await assert.rejects(kv.put('a', '1'), { code: 'no-space', outcome });
     }
@@ -88,7 +91,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     const full = await answeringServer(() => ({ created: true, canceled: true, cancelReason: FULL }));
     t.after(() => full.stop());
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
-    const watch = clientOf(t, free, { endpoints: [full.endpoint, free.endpoint] }).watch({ key: 'a' });
+    const watch = storeOf(clientOf(t, free, { endpoints: [full.endpoint, free.endpoint] })).watch({ key: 'a' });
     assert.equal((await watch.batches().next()).value?.revision, 7);
   });
 
@@ -99,7 +102,7 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       if (++streams === 1) stream.write(frameOf(WatchResponse, { created: true }));
       stream.write(frameOf(WatchResponse, { canceled: true, cancelReason: 'etcdserver: invalid auth token' }));
     });
-    await assert.rejects(clientOf(t, server).watch()[Symbol.asyncIterator]().next(), { kind: 'denied' });
+    await assert.rejects(storeOf(clientOf(t, server)).watch()[Symbol.asyncIterator]().next(), { kind: 'denied' });
     assert.equal(streams, 2);
   });
 
@@ -132,9 +135,10 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
       keys.push(String(headers['name']));
       void opened.then(() => succeed(stream));
     });
-    const { kv } = clientOf(t, server, { callsMax: 1 });
+    const client = clientOf(t, server, { callsMax: 1 });
     const stop = new AbortController();
-    const put = (name: string, options = {}) => kv.put('a', '', { metadata: { name }, ...options });
+    const put = (name: string, options = {}) =>
+      client.call(SERVICES['etcdserverpb.KV'].Put, { key: Buffer.from('a') }, { metadata: { name }, ...options });
     const puts = [put('a'), put('b')];
     const ended = [put('late', { deadlineMs: 20 }), put('stopped', { signal: stop.signal })].map(failure);
     puts.push(put('c'));
@@ -148,17 +152,18 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
 
   test('a call is rejected immediately if open watches have used up the callsMax limit', async (t) => {
     const client = clientOf(t, await answeringServer(() => ({ created: true })), { callsMax: 1 });
-    await client.watch().batches().next();
-    await assert.rejects(client.kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });
+    await storeOf(client).watch().batches().next();
+    await assert.rejects(storeOf(client).kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });
   });
 
   test("watches and calls still work when there are more watches than a proxy's stream limit allows", async (t) => {
     const options = { settings: { maxConcurrentStreams: 4 } };
     const client = clientOf(t, await answeringServer(() => ({ created: true }), options));
-    const watches = Array.from({ length: 14 }, () => client.watch());
+    const streams = streamsOf(t, client);
+    const watches = Array.from({ length: 14 }, () => storeOf(client).watch());
     await Promise.all(watches.map((watch) => watch.batches().next()));
-    await Promise.all(Array.from({ length: 20 }, () => client.kv.put('a', 'b')));
-    assert.ok(watches.every(({ resumptions }) => resumptions === 0));
+    await Promise.all(Array.from({ length: 20 }, () => storeOf(client).kv.put('a', 'b')));
+    assert.equal(streams(), watches.length);
   });
 
   test('lock() gets a new lease if its first lease expires before the lock is acquired', async (t) => {
@@ -171,6 +176,6 @@ describe('rejected requests', { concurrency: true, timeout: 30_000 }, () => {
     });
     const { signal } = await new ClientStore(clientOf(t, server)).lock('a', { ttlMs: 1_000 });
     await waitUntil(() => signal.aborted, 'the second lease runs out too');
-    assert.throws(() => signal.throwIfAborted(), { kind: 'lock-lost', name: 'ClientError' });
+    assert.throws(() => signal.throwIfAborted(), { kind: 'lock-lost', name: 'StoreError' });
   });
 });

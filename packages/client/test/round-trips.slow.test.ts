@@ -1,9 +1,11 @@
 /** Counts the requests that each of three members receives. The client's first endpoint, its home, is a follower. */
+
 import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { systemClock } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { STEADY_FLAGS } from '@quorate/testkit/processes/etcd-servers';
 import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore, connect } from '../src/index.js';
@@ -126,7 +128,7 @@ test("a new watch starts after the client's own latest write", async (t) => {
     await store.kv.put('own', '1');
     const batches = store.watch({ key: 'own' }).batches();
     await batches.next();
-    const { revision } = await operator.kv.put('own', '2');
+    const { revision } = await storeOf(operator).kv.put('own', '2');
     assert.deepEqual(
       (await batches.next()).value?.events.map(({ keyValue }) => keyValue.modRevision),
       [revision],

@@ -1,12 +1,16 @@
 /** Tests what moves to another endpoint when a member falls silent, and what stays. */
+
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { RangeRequest, WatchRequest } from '@quorate/proto';
+import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Answer, answeringServer, type FakeServer, fakeServer } from './fake-server.js';
+import { streamsOf } from './streams.js';
 import { withoutRequestIds } from './without-request-ids.js';
 
 /** Starts a server that notes the methods of its requests. */
@@ -44,10 +48,14 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
     const { client, link, seen } = await pair(t, () => ({}));
     withoutRequestIds(t, client);
     link.isSilent = true;
-    const sent = client.kv.put('a', '1');
-    const named = client.kv.get('a', { endpoint: link.endpoint });
-    await client.kv.get('a');
-    await client.kv.delete('a');
+    const sent = storeOf(client).kv.put('a', '1');
+    const named = client.call(
+      SERVICES['etcdserverpb.KV'].Range,
+      { key: Buffer.from('a') },
+      { endpoint: link.endpoint },
+    );
+    await storeOf(client).kv.get('a');
+    await storeOf(client).kv.delete('a');
     link.isSilent = false;
     await Promise.all([sent, named]);
     assert.deepEqual(seen[1], ['Range', 'DeleteRange']);
@@ -66,12 +74,12 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
     gone.isSilent = true;
     const second = new Client({ endpoints: [link.endpoint, gone.endpoint], connectTimeoutMs: 600_000 });
     t.after(() => Promise.all([second.close(), gone.close()]));
-    await second.kv.delete('a');
+    await storeOf(second).kv.delete('a');
     gone.kept = [];
     link.isSilent = true;
-    const calls = [second.kv.get('a'), client.kv.get('a')];
+    const calls = [storeOf(second).kv.get('a'), storeOf(client).kv.get('a')];
     await waitUntil(() => gone.kept?.length !== 0, 'the client looks for another member');
-    const held = await failure(second.kv.put('a', 'late', { deadlineMs: 20 }));
+    const held = await failure(storeOf(second).kv.put('a', 'late', { deadlineMs: 20 }));
     assert.equal(held.outcome, 'rejected');
     link.isSilent = false;
     await Promise.all(calls);
@@ -83,15 +91,15 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
     link.isSilent = true;
     const client = new Client({ endpoints: [link.endpoint, other.endpoint], connectTimeoutMs: 600_000 });
     t.after(() => client.close());
-    assert.equal(await client.kv.get('a'), undefined);
+    assert.equal(await storeOf(client).kv.get('a'), undefined);
   });
 
   test('watches fail over and resume after their last revision', async (t) => {
     const { client, link } = await pair(t, () => put(7), resumed);
-    const events = client.watch({ key: 'a', startRevision: 5 })[Symbol.asyncIterator]();
+    const events = storeOf(client).watch({ key: 'a', startRevision: 5 })[Symbol.asyncIterator]();
     assert.equal((await events.next()).value?.keyValue.modRevision, 7);
     link.isSilent = true;
-    await client.kv.get('a');
+    await storeOf(client).kv.get('a');
     assert.equal((await events.next()).value?.keyValue.modRevision, 8);
   });
 
@@ -105,21 +113,22 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
     const { link } = await pair(t, () => put(7));
     const client = new Client({ endpoints: [link.endpoint, compacted.endpoint], keepAliveMs: 600_000 });
     t.after(() => Promise.all([client.close(), compacted.stop()]));
-    const watch = client.watch({ key: 'a', startRevision: 5 });
+    const streams = streamsOf(t, client);
+    const watch = storeOf(client).watch({ key: 'a', startRevision: 5 });
     const events = watch[Symbol.asyncIterator]();
     await events.next();
     const ended = failure(events.next());
     link.isSilent = true;
-    await failure(client.kv.get('a'));
+    await failure(storeOf(client).kv.get('a'));
     await waitUntil(() => paths.length >= 6, 'the watch has looked five times');
-    assert.deepEqual([new Set(paths), watch.resumptions], [new Set(['Range']), 0]);
+    assert.deepEqual([new Set(paths), streams()], [new Set(['Range']), 1]);
     link.cut();
     assert.equal((await ended).code, 'compacted');
   });
 
   test('lease renewals fail over before the lease expires', async (t) => {
     const { client, link, seen } = await pair(t, leases);
-    const { signal } = await client.leases.grant(9);
+    const { signal } = await storeOf(client).leases.grant(9);
     link.isSilent = true;
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
@@ -127,7 +136,7 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
 
   test('lease renewals fail over even if the connection still answers HTTP/2 pings', async (t) => {
     const { client, seen } = await pair(t, grantsOnly, leases);
-    const { signal } = await client.leases.grant(9);
+    const { signal } = await storeOf(client).leases.grant(9);
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
   });
@@ -140,9 +149,10 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
       return { header: { memberId: 2n, revision: asked.length === 1 ? 8 : 9 } };
     };
     const { client, link } = await pair(t, () => ({ header: { memberId: 1n, revision: 9 } }), behind);
-    await client.kv.put('a', '1');
+    await storeOf(client).kv.put('a', '1');
     link.isSilent = true;
-    const read = async (): Promise<number> => (await client.kv.range({ consistency: 'serializable' })).revision;
+    const read = async (): Promise<number> =>
+      (await storeOf(client).kv.range({ consistency: 'serializable' })).revision;
     assert.deepEqual([await read(), await read(), asked], [9, 9, [true, false, true]]);
   });
 });

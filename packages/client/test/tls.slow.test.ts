@@ -1,4 +1,5 @@
 /** The client rereads its certificates for each new connection. */
+
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
@@ -8,6 +9,7 @@ import { test } from 'node:test';
 import { createServer, type TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { TestCa } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { configOf } from '../src/arguments/client-options.js';
 import { Client, type TlsOptions } from '../src/index.js';
@@ -31,9 +33,9 @@ test('a client switches to a new certificate once both the certificate and key f
   server.on('session', (session) => sessions.push(session));
   const reconnect = async (): Promise<void> => {
     for (const session of sessions.splice(0)) session.close();
-    await client.kv.get('a');
+    await storeOf(client).kv.get('a');
   };
-  await client.kv.get('a');
+  await storeOf(client).kv.get('a');
   const next = ca.issue('next', 'client');
   ca.write('client.crt', next.cert);
   await reconnect();
@@ -141,7 +143,7 @@ test('a client that trusts an intermediate CA rejects server certificates issued
   for (const tls of [{ caFile: ours.caFile }, { ca: [sister.pair.cert, Buffer.from(ours.pair.cert)] }]) {
     const client = new Client({ endpoints: [endpoint], tls });
     t.after(() => client.close());
-    assert.equal(await client.kv.get('a'), undefined);
+    assert.equal(await storeOf(client).kv.get('a'), undefined);
   }
   await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /signed by an unknown CA/);
 });
@@ -162,7 +164,7 @@ test('revocation lists are checked for the whole chain when an intermediate CA i
   const client = new Client({ endpoints: [endpoint], tls: revoking(issuing.issue('other', 'server')) });
   t.after(() => client.close());
   await assert.rejects(dial(endpoint, revoking(own)), /revoked/);
-  assert.equal(await client.kv.get('a'), undefined);
+  assert.equal(await storeOf(client).kv.get('a'), undefined);
 });
 
 test("on Bun, the client verifies the server's host name and calls checkServerIdentity()", {

@@ -4,7 +4,7 @@
  * The normal build compiles this file with exactOptionalPropertyTypes. types.slow.test.ts compiles the file again
  * without that option, because most users leave it off.
  */
-import { type Client, type KeySelection, op, type RangeOptions, type WatchOptions, when } from '@quorate/client';
+import { type ClientStore, type KeySelection, op, type RangeOptions, type WatchOptions, when } from '@quorate/client';
 
 interface User {
   readonly id?: string;
@@ -16,8 +16,13 @@ interface Follow extends WatchOptions {
   readonly label: string;
 }
 
-export async function compiles(client: Client, user: User, options: RangeOptions, keys: KeySelection): Promise<void> {
-  const { kv } = client;
+export async function compiles(
+  store: ClientStore,
+  user: User,
+  options: RangeOptions,
+  keys: KeySelection,
+): Promise<void> {
+  const { kv } = store;
   await kv.range();
   await kv.range({ limit: 5, sort: { by: 'mod', descending: true } });
   await kv.range(options);
@@ -30,13 +35,13 @@ export async function compiles(client: Client, user: User, options: RangeOptions
   await kv.deleteRange({ from: 'a' });
   await kv.deleteRange(user.id === undefined ? { key: user.name } : { prefix: user.id });
   const follow: Follow = { label: 'x', prefix: 'a', startRevision: 5 };
-  client.watch({ prefix: follow.label });
-  client.watch();
-  const given: Parameters<Client['kv']['range']>[0] = { limit: 5 };
+  store.watch({ prefix: follow.label });
+  store.watch();
+  const given: Parameters<ClientStore['kv']['range']>[0] = { limit: 5 };
   await kv.range(given);
   const erase: (options: { readonly prefix: string }) => Promise<unknown> = kv.deleteRange.bind(kv);
   await erase({ prefix: 'a' });
-  const fake: Pick<Client['kv'], 'range'> = { range: async () => await kv.range() };
+  const fake: Pick<ClientStore['kv'], 'range'> = { range: async () => await kv.range() };
   await fake.range({ prefix: 'a' });
   const either: string | KeySelection = user.id ?? { prefix: 'a' };
   await kv
@@ -46,8 +51,8 @@ export async function compiles(client: Client, user: User, options: RangeOptions
     .commit();
 }
 
-export async function doesNotCompile(client: Client, user: User): Promise<void> {
-  const { kv } = client;
+export async function doesNotCompile(store: ClientStore, user: User): Promise<void> {
+  const { kv } = store;
   // @ts-expect-error it may be undefined
   await kv.delete(user.id);
   // @ts-expect-error it may be undefined
@@ -81,7 +86,7 @@ export async function doesNotCompile(client: Client, user: User): Promise<void> 
   // @ts-expect-error it may be undefined
   kv.scan({ prefix: user.prefix });
   // @ts-expect-error it may be undefined
-  client.watch({ key: user.id });
+  store.watch({ key: user.id });
   // @ts-expect-error it may be undefined
   op.range({ prefix: user.prefix });
   // @ts-expect-error a number is not a key

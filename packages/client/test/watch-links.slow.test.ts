@@ -1,15 +1,18 @@
 /**
  * Tests watches when the connection goes silent, when the token becomes invalid, and when a waiting watch is closed.
  */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { answeringServer } from './fake-server.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
+import { streamsOf } from './streams.js';
 
 for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
   describe(`watches on ${kind}`, { skip: skipOf(kind) }, () => {
@@ -30,7 +33,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
     async function passUntil(clock: TestClock, isDone: () => boolean): Promise<void> {
       for (const endMs = clock.nowMs + 30_000; !isDone(); clock.pass(10)) {
         assert.ok(clock.nowMs < endMs, `still false: ${isDone.toString()}`);
-        await client.kv.get('s/1');
+        await storeOf(client).kv.get('s/1');
       }
     }
 
@@ -52,39 +55,39 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
         keepAliveMs: 50,
         keepAliveTimeoutMs: 100,
       });
-      const watch = far.watch({ prefix: 's/' });
+      const watch = storeOf(far).watch({ prefix: 's/' });
       const events = watch[Symbol.asyncIterator]();
       const first = events.next();
       await passUntil(clock, () => watch.nextRevision > 0);
-      const { resumptions } = watch;
+      const streams = streamsOf(t, far);
       link.isSilent = true;
-      await client.kv.put('s/1', 'x');
+      await storeOf(client).kv.put('s/1', 'x');
       const silenceEndMs = clock.nowMs + 1_500;
       await passUntil(clock, () => clock.nowMs >= silenceEndMs);
       link.isSilent = false;
-      await client.kv.put('s/2', 'x');
+      await storeOf(client).kv.put('s/2', 'x');
       const seen = [await passDuring(clock, first), await passDuring(clock, events.next())].map(({ value }) =>
         value?.keyValue.key.toString(),
       );
       assert.deepEqual(seen, ['s/1', 's/2']);
-      assert.ok(watch.resumptions > resumptions, 'the client gave up the silent connection');
+      assert.ok(streams() > 0, 'the client gave up the silent connection');
       await events.return(undefined);
       await passDuring(clock, Promise.all([far.close(), link.close()]));
     });
 
     test('a watch can be closed while it waits for events, and can be iterated only once', async () => {
-      const watch = client.watch({ key: 'nothing happens here' });
+      const watch = storeOf(client).watch({ key: 'nothing happens here' });
       const events = watch[Symbol.asyncIterator]();
       const next = events.next();
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
       assert.deepEqual(await events.return(undefined), { done: true, value: undefined });
       assert.deepEqual(await next, { done: true, value: undefined });
-      assert.throws(() => watch.batches(), { name: 'ClientError', outcome: 'invalid', message: /iterated only once/ });
+      assert.throws(() => watch.batches(), { name: 'StoreError', outcome: 'invalid', message: /iterated only once/ });
     });
   });
 }
 
-test('a watch resumes with a new token when etcd rejects the old one', async () => {
+test('a watch resumes with a new token when etcd rejects the old one', async (t) => {
   let tokens = 0;
   const created = { header: { revision: 1 }, created: true };
   const cancelReason = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token';
@@ -93,9 +96,10 @@ test('a watch resumes with a new token when etcd rejects the old one', async () 
     return tokens === 1 ? { ...created, canceled: true, cancelReason } : created;
   });
   const client = new Client({ endpoints: [server.endpoint], auth: { user: 'a', password: 'b' } });
-  const watch = client.watch({ key: 'a' });
+  const streams = streamsOf(t, client);
+  const watch = storeOf(client).watch({ key: 'a' });
   const { done } = await watch.batches().next();
-  assert.deepEqual([done, tokens, watch.resumptions], [false, 2, 1]);
+  assert.deepEqual([done, tokens, streams()], [false, 2, 2]);
   await client.close();
   await server.stop();
 });
@@ -116,8 +120,8 @@ describe('watches and leases with authentication', { skip: skipOf('etcd') }, () 
     await client.call(AuthEnable, {});
     const far = new Client({ endpoints: [link.endpoint], auth });
     context.after(() => far.close());
-    const lease = await far.leases.grant(8);
-    const watch = far.watch({ prefix: 'u/' });
+    const lease = await storeOf(far).leases.grant(8);
+    const watch = storeOf(far).watch({ prefix: 'u/' });
     const events = watch[Symbol.asyncIterator]();
     const first = events.next();
     await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
@@ -125,12 +129,15 @@ describe('watches and leases with authentication', { skip: skipOf('etcd') }, () 
     await client.call(UserAdd, { name: 'other', password: 'x' });
     await servers.member(0).kill();
     servers.member(0).start();
-    await waitUntil(async () => (await client.kv.put('u/1', 'x', { deadlineMs: 1_000 })).revision > 0, 'a put');
+    await waitUntil(
+      async () => (await storeOf(client).kv.put('u/1', 'x', { deadlineMs: 1_000 })).revision > 0,
+      'a put',
+    );
     assert.equal((await first).value?.keyValue.key.toString(), 'u/1');
     // Detect a renewal by waiting for the lease's remaining time to increase.
     let leastSeconds = Infinity;
     await waitUntil(async () => {
-      const { remainingSeconds } = await client.leases.timeToLive(lease.id);
+      const { remainingSeconds } = await storeOf(client).leases.timeToLive(lease.id);
       leastSeconds = Math.min(leastSeconds, remainingSeconds);
       return remainingSeconds > leastSeconds;
     }, 'the lease is renewed');
@@ -152,7 +159,7 @@ for (const [name, storeRevision] of [
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint] });
     t.after(() => Promise.all([client.close(), link.close(), server.stop()]));
-    const batches = client.watch({ key: 'a' }).batches();
+    const batches = storeOf(client).watch({ key: 'a' }).batches();
     await batches.next();
     memberRevision = 2;
     link.cut();

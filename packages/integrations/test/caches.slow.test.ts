@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { directDoor, open } from '@quorate/replica';
+import { open } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
 import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
@@ -105,7 +105,7 @@ test("unstorage's watch warns if its embedded member stops by itself", async (t)
   await createStorage({ driver: storageDriver(store) }).watch(() => {});
 
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
-  Object.assign(directDoor(store.door).store(), { apply: () => assert.fail('broken') });
+  Object.assign(store.door.store(), { apply: () => assert.fail('broken') });
   await assert.rejects(store.kv.create('a', 'b'));
   const expected = /the watch of .* has ended: the store has stopped.*broken/;
   await waitUntil(() => mock.calls.some((call) => expected.test(String(call.arguments[0]))), 'the watch warns');

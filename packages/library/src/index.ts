@@ -1,19 +1,54 @@
 /**
- * Entry point of the `quorate` package. Exports the member, the server and the command line.
+ * Entry point of the `quorate` package: what an application, or a program that starts a server, needs.
  *
- * Most programs only call `open()`, so every asynchronous function of the server and the command line loads its code at
- * the first call.
+ * Most programs only call `open()`, so startServer() loads its code at the first call.
  */
 
-import type { CliIo } from '@quorate/cli/common/io';
 import type { Config, RunningServer, ServerModules } from '@quorate/server';
 import type { EtcdOptions } from '@quorate/server/config';
-import type { ServeModules } from '@quorate/server/running';
 
-export { type KeptStore, type KeptTasks, keepStore } from '@quorate/api';
-export type { CliIo } from '@quorate/cli/common/io';
-export * from '@quorate/replica';
-export * from '@quorate/server';
+export { JobError, type KeptStore, type KeptTasks, keepStore, op, StoreError, when } from '@quorate/api';
+export * from '@quorate/api/store-types';
+export type {
+  Alarm,
+  AppliedMetrics,
+  AuthOptions,
+  AuthPermission,
+  BackupOptions,
+  BackupStatus,
+  CheckedMember,
+  CheckResult,
+  CheckStatus,
+  Cluster,
+  ClusterOptions,
+  FileDamage,
+  FileMetrics,
+  HistogramSnapshot,
+  JoinRequest,
+  JoinResult,
+  Member,
+  MemberAuth,
+  MemberInfo,
+  MemberMetrics,
+  MemberStatus,
+  PeerMetrics,
+  RestoreOptions,
+  RestoreResult,
+  SnapshotSummary,
+  WorkMetrics,
+} from '@quorate/replica';
+export { inspectSnapshot, MemberStore, openStandalone, restore } from '@quorate/replica';
+export type {
+  Config,
+  ConfigEntry,
+  ConfigResult,
+  ConfigSources,
+  Log,
+  LogOptions,
+  RunningServer,
+  ServerModules,
+} from '@quorate/server';
+export { createLog, parseConfig, QUORATE_VERSION } from '@quorate/server';
 export { open } from './sharing/open.js';
 export type { SharedOptions, SharedStore } from './sharing/types.js';
 
@@ -29,17 +64,4 @@ export async function startServer(
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
   return await (await import('@quorate/server/startup/defaults')).startWithDefaults(config, modules, etcdOptions);
-}
-
-/**
- * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` replaces the
- * functions with which a server command opens its member.
- */
-export async function runCli(
-  argv: readonly string[],
-  io: CliIo,
-  loadServe?: () => Promise<ServeModules>,
-): Promise<number> {
-  const load = loadServe ?? (async () => (await import('@quorate/server/startup/defaults')).MEMBER_MODULES);
-  return await (await import('@quorate/cli/program')).runCli(argv, io, load);
 }

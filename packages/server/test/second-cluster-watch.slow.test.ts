@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { directDoor, type Member, openStandalone } from '@quorate/replica';
+import { type Member, openStandalone } from '@quorate/replica';
 import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/startup/log.js';
 import { ForeignClusterTracker, SplitBrainDetector } from '../src/startup/split-brain-detector.js';
@@ -62,7 +62,7 @@ test('split-brain detection', { concurrency: true }, async (t) => {
     t.test('a joining member stops refusing clients when the other cluster loses its leader', async () => {
       const behind = openStandalone();
       t.after(() => behind.close());
-      Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
+      Object.defineProperty(behind.door, 'behind', { value: 'joining' });
       const status = behind.cluster.status();
       Object.assign(behind.cluster, { status: () => ({ ...status, id: status.id + 1 }) });
       assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
@@ -72,7 +72,7 @@ test('split-brain detection', { concurrency: true }, async (t) => {
       async () => {
         const restarted = openStandalone();
         t.after(() => restarted.close());
-        Object.defineProperty(directDoor(restarted.door), 'behind', { value: 'restarted' });
+        Object.defineProperty(restarted.door, 'behind', { value: 'restarted' });
         assert.deepEqual(await gaveWay(t, { member: restarted }, [1, 1, 0, 0]), [false, false, true, true, true]);
       },
     ),

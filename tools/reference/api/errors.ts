@@ -1,5 +1,5 @@
 /** Writes the table of error codes by kind. */
-import { type AnyErrorCode, StoreError } from '@quorate/api';
+import { type ErrorCode, StoreError } from '@quorate/api';
 import { code, table } from '../markdown.js';
 import type { EntryPoint } from './model.js';
 
@@ -16,7 +16,7 @@ export function errorCodesBlock(entries: readonly EntryPoint[]): string {
     return type.values;
   };
 
-  const errors = valuesOf('code').map((one) => new StoreError(one as AnyErrorCode, 'rejected', ''));
+  const errors = valuesOf('code').map((one) => new StoreError(one as ErrorCode, 'rejected', ''));
   const rows = valuesOf('kind').map((kind) => {
     const codes = errors.filter((error) => error.kind === kind).map((error) => code(error.code));
     return [code(kind), codes.join(', ')];

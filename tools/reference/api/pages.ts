@@ -9,7 +9,6 @@ import { simplify } from './simplify.js';
 
 /** Length of the longest list of field names that refers to an earlier table. */
 const NAMED_FIELDS_MAX = 20;
-const ANY_STORE = 'AnyStore';
 
 /** Returns the generated block of each page, and the index of all exports. */
 export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, string> {
@@ -202,15 +201,8 @@ class Pages {
   }
 
   #code(signatures: readonly Signature[], start: string): string {
-    const lines = new Set(signatures.map((one) => wrapped(start + this.#textOf(one))));
+    const lines = new Set(signatures.map((one) => wrapped(start + simplify(one.text))));
     return paragraphs(codeBlock('ts', [...lines].join('\n')), docsOf(signatures));
-  }
-
-  /** The sources call the store's interface `Store`, but the export of that name is deprecated. */
-  #textOf({ text, references }: Signature): string {
-    const store = references.get('Store');
-    const isAnyStore = store !== undefined && this.#nameOf(store) === ANY_STORE;
-    return simplify(isAnyStore ? text.replaceAll(/(?<![\w.])Store\b/g, ANY_STORE) : text);
   }
 
   /** Links the types of a block of code, which cannot contain links itself. */
@@ -223,7 +215,7 @@ class Pages {
     const mentioned = new Map(signatures.flatMap((signature) => [...this.#placement.mentionedIn(signature)]));
     return [...mentioned]
       .filter(([, to]) => to !== self && this.#places.has(to))
-      .map(([name, to]) => this.#link(this.#nameOf(to) === ANY_STORE ? ANY_STORE : name, to));
+      .map(([name, to]) => this.#link(name, to));
   }
 
   #row({ name, isOptional, signatures }: Member): readonly string[] {
@@ -283,9 +275,6 @@ function isCall(owner: Declaration, { kind }: Member): boolean {
 /** Returns a member's heading in the form in which programs use the member: `kv.get()`, `new Client()`. */
 function titleOf(ownerName: string, owner: Declaration, member: Member): string {
   if (member.kind === 'constructor') return `new ${ownerName}()`;
-  // Programs call an instance of AnyStore `store`.
-  const receiver = member.isStatic
-    ? ownerName
-    : ownerName.replace(/^Any/, '').replace(/^./, (first) => first.toLowerCase());
+  const receiver = member.isStatic ? ownerName : ownerName.replace(/^./, (first) => first.toLowerCase());
   return `${receiver}${member.name.startsWith('[') ? '' : '.'}${member.name}${isCall(owner, member) ? '()' : ''}`;
 }

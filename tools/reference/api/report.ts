@@ -17,7 +17,7 @@ export function exportsReport({ specifier, exports }: EntryPoint): string {
   return `${[`# Exports of ${specifier}`, ...texts].join('\n\n')}\n`;
 }
 
-/** Reports the types that users work with but cannot import, such as the class of `store.kv`. */
+/** Reports the types that users work with but cannot import, such as the options of `kv.increment()`. */
 export function unexportedReport(entries: readonly EntryPoint[]): string {
   const exports = entries.flatMap((entry) => entry.exports);
   const texts = reachedFrom(exports.filter(({ isInternal }) => !isInternal).map(({ declaration }) => declaration))

@@ -32,7 +32,7 @@ export const TTL_MS_MAX = 9e12;
 const BYTES_DESCRIPTION = 'a string or a Uint8Array, such as a Buffer';
 const NO_OPTIONS = Object.freeze({});
 
-/** Each package has one instance, because each throws its own class of error. */
+/** `invalid` makes the error for a wrong argument. The web page's calls have an error of their own. */
 export class Checks {
   readonly #invalid: (message: string) => Error;
 

@@ -2,7 +2,6 @@
 
 export { CALL_OPTION_CHECKS } from './call-options.js';
 export * from './checks.js';
-export { Dialect } from './dialect.js';
 export { type KeySpan, overlaps, spanOf } from './key-order.js';
 export * from './selection.js';
 export { checks } from './store-checks.js';

@@ -1,4 +1,4 @@
-/** This package's argument checks, which throw a StoreError of kind `invalid`. */
+/** The argument checks of stores, members and clients, which throw a StoreError of kind `invalid`. */
 import { invalid } from '../common/errors.js';
 import { Checks } from './checks.js';
 

@@ -21,14 +21,6 @@ export function shareDeadline(clock: Clock, { deadlineMs, signal }: Bounds): () 
   });
 }
 
-/** StoreError, or a subclass whose constructor takes the codes of bounded(). */
-type BoundsError = new (
-  code: 'timeout' | 'cancelled',
-  outcome: Outcome,
-  message: string,
-  options?: ErrorOptions,
-) => StoreError;
-
 /**
  * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing.
  * It may call `restart` to reset the timeout.
@@ -40,14 +32,13 @@ export function bounded<Result>(
   { deadlineMs = Infinity, signal }: Bounds,
   outcome: Outcome,
   work: (restart?: () => void) => Promise<Result>,
-  Failure: BoundsError = StoreError,
 ): Promise<Result> {
   if (deadlineMs === Infinity && signal === undefined) return work();
 
   const timeoutError = (known: Outcome): StoreError =>
-    new Failure('timeout', known, `no response within ${deadlineMs} ms`);
+    new StoreError('timeout', known, `no response within ${deadlineMs} ms`);
   const abortError = (known: Outcome): StoreError =>
-    new Failure('cancelled', known, 'the caller aborted this call', { cause: signal?.reason });
+    new StoreError('cancelled', known, 'the caller aborted this call', { cause: signal?.reason });
   if (signal?.aborted === true) return Promise.reject(abortError('rejected'));
   if (deadlineMs <= 0) return Promise.reject(timeoutError('rejected'));
 

@@ -1,4 +1,5 @@
 /** The error class for all store calls, whether the store runs in this process or on a server. */
+import type { EtcdErrorName, GrpcCodeName } from '@quorate/proto';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 
@@ -34,12 +35,9 @@ export type ErrorKind =
   | 'cancelled';
 
 /** The precise cause of an error. Each code belongs to one broad category, the error's `kind`. */
-export type AnyErrorCode = ErrorKind | keyof typeof KINDS;
+export type ErrorCode = ErrorKind | keyof typeof KINDS;
 
-/**
- * The kind of each code. The compiler requires a row for every code of a member, because QuorateError extends
- * StoreError.
- */
+/** The kind of each code. */
 const KINDS = {
   invalid: 'invalid',
   'invalid-argument': 'invalid',
@@ -86,17 +84,25 @@ const KINDS = {
 
 /** The error thrown by every failed call. `kind` is the broad category to handle, and `code` is the precise cause. */
 export class StoreError extends Error {
-  readonly code: AnyErrorCode;
+  readonly code: ErrorCode;
   /** Whether the request was applied. */
   readonly outcome: Outcome;
   /** Oldest available revision. Set only when a watch failed because the revisions that it needs were compacted. */
   declare readonly compactRevision: number | undefined;
   /** Key of the refused increment, as text. Set only if `code` is `out-of-bounds`. */
   declare readonly key?: string;
+  /** gRPC's status code. Set only if a request to a server, or to the host of a shared directory, has failed. */
+  declare readonly grpcCode?: number;
+  /** Name of `grpcCode`, such as `UNAVAILABLE`. An unrecognized code gives `UNKNOWN`. */
+  declare readonly grpcName?: GrpcCodeName;
+  /** Name of the matching etcd error, such as `LeaseNotFound`. Set only beside `grpcCode`, for a text of etcd. */
+  declare readonly etcdName?: EtcdErrorName | undefined;
+  /** Endpoint that the request was sent to. Set only beside `grpcCode`, for a request that was sent. */
+  declare readonly endpoint?: string | undefined;
   /** @internal The protocol's code, which is finer than `code`. Read it with refusalIn(). */
   declare readonly refusal?: RefusalCode;
 
-  constructor(code: AnyErrorCode, outcome: Outcome, message: string, options?: ErrorOptions) {
+  constructor(code: ErrorCode, outcome: Outcome, message: string, options?: ErrorOptions) {
     super(message, options);
     this.name = 'StoreError';
     this.code = code;
@@ -164,7 +170,7 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** @internal Replaces an error's message in place. The error thus keeps its class, which differs between stores. */
+/** @internal Replaces an error's message in place. The error thus keeps its optional fields. */
 export function withMessage(error: StoreError, replacement: string): StoreError {
   const { message, stack } = error;
   error.message = replacement;

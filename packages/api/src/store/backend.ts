@@ -229,6 +229,11 @@ export interface Backend extends FastPaths {
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name: string;
+  /**
+   * Whether the member runs in this process. Its `kv` reports the empty key as `key-empty`, and a negative deadline as
+   * `timeout`, where other stores report `invalid-argument`. @internal
+   */
+  readonly isMember?: boolean | undefined;
   /** A signal that is aborted once the backend accepts no more calls. */
   readonly closed: AbortSignal;
   /** Returns the error of a member that has stopped by itself. @internal */

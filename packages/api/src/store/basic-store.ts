@@ -9,7 +9,7 @@ import { instrumentBackend } from './instrumented-backend.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
 import { Txn } from './txn.js';
-import { StoreWatch, type StoreWatchOptions } from './watches.js';
+import { StoreWatch, type WatchOptions } from './watches.js';
 import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
@@ -62,13 +62,12 @@ export class BasicStore {
   /** Callbacks that release the locks acquired without a `work` callback. close() runs these callbacks. */
   readonly #closeHooks = new Set<() => Promise<void>>();
 
-  /** Subclasses can pass `kvOf` to supply an extended `kv`. */
-  constructor(given: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
+  constructor(given: Backend) {
     const backend = instrumentBackend(given);
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
     this.#writes = new Writes(backend, this.leases);
-    this.kv = kvOf(backend, this.#writes);
+    this.kv = new Kv(backend, this.#writes);
     this.clock = backend.clock;
     this.processName = backend.name;
     this.defaultDeadlineMs = backend.callTimeoutMs ?? Infinity;
@@ -200,7 +199,7 @@ export class BasicStore {
    * Reports changes: `for await (const event of store.watch({ prefix: 'jobs/' }))`. Without options it watches every
    * key. The watch has every write that you begin at this store after this call, even before you iterate it.
    */
-  watch<Given extends Selecting<Given, StoreWatchOptions>>(options?: Given): StoreWatch {
+  watch<Given extends Selecting<Given, WatchOptions>>(options?: Given): StoreWatch {
     return new StoreWatch(this.#backend, options);
   }
 

@@ -10,7 +10,7 @@ import type { Operation } from './backend.js';
 import type { IncrementOptions } from './kv-options.js';
 import { op } from './operations.js';
 import { isInTransactionScope } from './transaction-scope.js';
-import type { Guards, TxnSender } from './writes.js';
+import type { Guards, Writes } from './writes.js';
 
 interface PendingIncrement {
   readonly by: number;
@@ -19,11 +19,11 @@ interface PendingIncrement {
 }
 
 export class Counters {
-  readonly #writes: TxnSender;
+  readonly #writes: Writes;
   /** For each key, the increments that are waiting for the in-flight write to complete. */
   readonly #waiting = new Map<string, PendingIncrement[]>();
 
-  constructor(writes: TxnSender) {
+  constructor(writes: Writes) {
     this.#writes = writes;
   }
 
@@ -85,11 +85,7 @@ export class Counters {
  * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the
  * first call's result.
  */
-export async function runUpdate(
-  writes: TxnSender,
-  operation: Operation,
-  options: CallOptions & Guards,
-): Promise<Buffer> {
+export async function runUpdate(writes: Writes, operation: Operation, options: CallOptions & Guards): Promise<Buffer> {
   const transaction = { compare: [], success: [operation], failure: [], note: { text: operation } };
   const { results, first } = await writes.run(transaction, options);
   if (first !== undefined) return first.value;

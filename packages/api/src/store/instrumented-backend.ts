@@ -58,7 +58,7 @@ function tracedSender(closed: AbortSignal): TracedSender {
 }
 
 export function instrumentBackend(backend: Backend): Backend {
-  const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
+  const { clock, name, closed, leases, callTimeoutMs, dispatch, isMember } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   const run = tracedSender(closed);
@@ -85,6 +85,7 @@ export function instrumentBackend(backend: Backend): Backend {
     closed,
     callTimeoutMs,
     dispatch,
+    isMember,
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
     dateOf: (revision, call) => backend.dateOf?.(revision, call) ?? Promise.resolve(undefined),
     readSource: () => backend.readSource?.(),

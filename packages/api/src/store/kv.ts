@@ -1,8 +1,7 @@
-/** Keys and values: `store.kv` of every store, and the code behind `client.kv`. */
+/** Keys and values: `store.kv` of every store. */
 
-import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
-import { toOwnedBytes } from '../arguments/checks.js';
-import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
+import { CALL_OPTION_CHECKS, type CallOptions, withoutNegativeDeadline } from '../arguments/call-options.js';
+import { type OptionChecks, toOwnedBytes } from '../arguments/checks.js';
 import { rangeAfter } from '../arguments/key-order.js';
 import {
   type KeyRange,
@@ -11,7 +10,6 @@ import {
   rangeOfKeys,
   readRangeOf,
   type Selecting,
-  type SelectionOptions,
 } from '../arguments/selection.js';
 import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
@@ -47,7 +45,7 @@ import {
 import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js';
 import { RevisionReads } from './revision-reads.js';
 import { Txn } from './txn.js';
-import type { GuardedResult, Guards, TxnSender } from './writes.js';
+import type { GuardedResult, Guards, Writes } from './writes.js';
 
 const PAGE_KEYS_DEFAULT = 1_000;
 /** Number of keys to request for the first page, before the size of the values is known. */
@@ -68,24 +66,22 @@ export class Kv {
   }
 
   readonly #backend: Backend;
-  readonly #writes: TxnSender;
-  readonly #dialect: Dialect;
+  readonly #writes: Writes;
   readonly #counters: Counters;
   readonly #expiries: Expiries;
 
   /** Created by a Store. */
-  constructor(backend: Backend, writes: TxnSender, dialect: Dialect = DEFAULT_DIALECT) {
+  constructor(backend: Backend, writes: Writes) {
     this.#backend = backend;
     this.#writes = writes;
-    this.#dialect = dialect;
     this.#counters = new Counters(writes);
     this.#expiries = new Expiries(backend);
   }
 
   /** Reads one key. Resolves with undefined if the key does not exist, as the empty key never does. */
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    const checked = this.#dialect.options('get', options, GET_CHECKS);
-    if (this.#dialect.check(checks.textOrBytes, 'key', key).length === 0) return undefined;
+    const checked = this.#optionsOf('get', options, GET_CHECKS);
+    if (checks.textOrBytes('key', key).length === 0) return undefined;
     try {
       if (this.#backend.get !== undefined) return await this.#backend.get(key, checked);
       const request = { key: toOwnedBytes(key), revision: checked.revision, serializable: isSerializable(checked) };
@@ -100,8 +96,8 @@ export class Kv {
    * key.
    */
   async getMany(keys: readonly Bytes[], options?: GetOptions): Promise<(KeyValue | undefined)[]> {
-    const checked = this.#dialect.options('getMany', options, GET_CHECKS);
-    const all = this.#dialect.check(keysOf, 'keys', keys);
+    const checked = this.#optionsOf('getMany', options, GET_CHECKS);
+    const all = keysOf('keys', keys);
     const found = await new RevisionReads(this.#backend, checked.revision, isSerializable(checked)).ranges(
       all.filter(({ length }) => length > 0).map((key) => ({ key })),
       shareDeadline(this.#backend.clock, checked),
@@ -112,21 +108,21 @@ export class Kv {
 
   /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
-    const checked = this.#dialect.options<RangeOptions>('range', options, RANGE_CHECKS);
-    this.#dialect.check(checkSortOptions, 'range', checked);
-    return await this.#read(this.#dialect.check(readRangeOf, 'range', checked), checked);
+    const checked = this.#optionsOf<RangeOptions>('range', options, RANGE_CHECKS);
+    checkSortOptions('range', checked);
+    return await this.#read(readRangeOf('range', checked), checked);
   }
 
   /** Reads a range of any size in pages, all at one revision. Reads every key if no range is given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
-    const checked = this.#dialect.options<ScanOptions>('scan', options, SCAN_CHECKS);
-    return this.#pages(this.#dialect.check(readRangeOf, 'scan', checked), checked);
+    const checked = this.#optionsOf<ScanOptions>('scan', options, SCAN_CHECKS);
+    return this.#pages(readRangeOf('scan', checked), checked);
   }
 
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const checked = this.#checkPut('put', key, value, options);
-    this.#dialect.check(checkRepeatable, 'put', checked);
+    checkRepeatable('put', checked);
     try {
       const direct = allowsFastPath(checked) ? this.#backend.put?.(key, value, checked) : undefined;
       if (direct !== undefined) return await direct;
@@ -160,7 +156,7 @@ export class Kv {
    */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const checked = this.#checkPut('compareAndSet', key, value, options);
-    this.#dialect.check(checks.count, 'expectedModRevision', expectedModRevision);
+    checks.count('expectedModRevision', expectedModRevision);
     const { succeeded, revision } = await this.#putIf(key, expectedModRevision, value, checked);
     return { succeeded, revision };
   }
@@ -195,9 +191,9 @@ export class Kv {
    * The value is not sent, but the call counts as a write of the key, and replaces its lease.
    */
   async expire(key: Bytes, ttlMs: number, options?: CallOptions): Promise<boolean> {
-    const call = this.#dialect.options('expire', options, CALL_OPTION_CHECKS);
-    if (ttlMs !== Infinity) this.#dialect.check(checks.ttlMs(1), 'ttlMs', ttlMs);
-    return await this.#expiries.set(this.#dialect.check(checks.key, 'key', key), ttlMs, call);
+    const call = this.#optionsOf('expire', options, CALL_OPTION_CHECKS);
+    if (ttlMs !== Infinity) checks.ttlMs(1)('ttlMs', ttlMs);
+    return await this.#expiries.set(checks.key('key', key), ttlMs, call);
   }
 
   /**
@@ -205,28 +201,29 @@ export class Kv {
    * has no expiry, and with undefined if it does not exist.
    */
   async ttl(key: Bytes, options?: CallOptions): Promise<number | undefined> {
-    const call = this.#dialect.options('ttl', options, CALL_OPTION_CHECKS);
-    const name = this.#dialect.check(checks.bytes, 'key', key);
+    const call = this.#optionsOf('ttl', options, CALL_OPTION_CHECKS);
+    const name = checks.bytes('key', key);
     return name.length === 0 ? undefined : await this.#expiries.get(name, call);
   }
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    const checked = this.#dialect.options('delete', options, DELETE_CHECKS);
-    return await this.#delete(rangeOfKeys('delete', this.#dialect.check(checkWriteKey, 'key', key)), checked);
+    this.#checkWriteKey(key);
+    const checked = this.#optionsOf('delete', options, DELETE_CHECKS);
+    return await this.#delete(rangeOfKeys('delete', key), checked);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
   async deleteRange<Given extends Selecting<Given, KeySelection & DeleteOptions>>(
     options: Given,
   ): Promise<DeleteResult> {
-    const checked = this.#dialect.options('deleteRange', options, DELETE_RANGE_CHECKS);
-    return await this.#delete(this.#dialect.check(deletedRangeOf, 'deleteRange', checked), checked);
+    const checked = this.#optionsOf('deleteRange', options, DELETE_RANGE_CHECKS);
+    return await this.#delete(rangeOf('deleteRange', checked, 'refused'), checked);
   }
 
   /** Starts a transaction, which commit() sends. */
   txn(): Txn {
-    return new Txn(this.#writes, this.#dialect);
+    return new Txn(this.#writes, this.#backend.isMember);
   }
 
   /**
@@ -234,9 +231,9 @@ export class Kv {
    * have come first.
    */
   async compact(revision: number, options?: CallOptions): Promise<void> {
-    const before = this.#dialect.check(checks.count, 'revision', revision);
+    const before = checks.count('revision', revision);
     try {
-      await this.#backend.compact(before, this.#dialect.options('compact', options, CALL_OPTION_CHECKS));
+      await this.#backend.compact(before, this.#optionsOf('compact', options, CALL_OPTION_CHECKS));
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
     }
@@ -267,12 +264,25 @@ export class Kv {
     );
   }
 
+  #optionsOf<Options extends object>(method: string, given: unknown, table: OptionChecks<Options>): Options {
+    return checks.optionsOf(method, this.#backend.isMember === true ? withoutNegativeDeadline(given) : given, table);
+  }
+
+  /** The error gives only the type of a wrong key, which may be a value that was passed in the wrong place. */
+  #checkWriteKey(given: unknown): void {
+    const key = checks.textOrBytes('key', given);
+    if (key.length === 0 && this.#backend.isMember === true) {
+      throw new StoreError('key-empty', 'invalid', 'key must not be empty');
+    }
+    checks.nonEmptyKey('key', key);
+  }
+
   /** Checks the arguments of a put, and returns its options. */
   #checkPut(method: string, key: unknown, value: unknown, options: unknown): AllPutOptions {
-    const checked = this.#dialect.options(method, options, PUT_OPTION_CHECKS);
-    this.#dialect.check(checkWriteKey, 'key', key);
-    this.#dialect.check(checks.textOrBytes, 'value', value);
-    this.#dialect.check(checkLifetime, checked, undefined);
+    this.#checkWriteKey(key);
+    const checked = this.#optionsOf(method, options, PUT_OPTION_CHECKS);
+    checks.textOrBytes('value', value);
+    checkLifetime(checked);
     return checked;
   }
 
@@ -291,7 +301,7 @@ export class Kv {
   }
 
   async #delete(range: KeyRange, options: DeleteOptions): Promise<DeleteResult> {
-    this.#dialect.check(checkRepeatable, 'a deletion', options);
+    checkRepeatable('a deletion', options);
     if (this.#backend.delete !== undefined && !isGuarded(options)) return await this.#backend.delete(range, options);
     const { key, rangeEnd } = range;
     const success = [{ requestDeleteRange: { key, rangeEnd, prevKv: options.previous } }];
@@ -354,13 +364,6 @@ function checkRepeatable(what: string, { once, previous }: DeleteOptions): void 
   );
 }
 
-/**
- * Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place.
- */
-function checkWriteKey(name: string, key: unknown): Bytes {
-  return checks.nonEmptyKey(name, checks.textOrBytes(name, key));
-}
-
 function isSerializable({ consistency }: GetOptions): boolean {
   return consistency === 'serializable';
 }
@@ -372,8 +375,4 @@ function isGuarded({ fence, once }: Guards): boolean {
 /** Whether a put may take a backend's fast path. */
 function allowsFastPath(options: AllPutOptions): boolean {
   return !isGuarded(options) && options.keepLease !== true && options.previous !== true;
-}
-
-function deletedRangeOf(method: string, options: SelectionOptions): KeyRange {
-  return rangeOf(method, options, 'refused');
 }

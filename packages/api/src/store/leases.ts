@@ -2,7 +2,6 @@
 
 import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/store-checks.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { addCallerStacks } from '../common/stacks.js';
@@ -55,12 +54,10 @@ export class Leases {
   }
 
   readonly #backend: LeaseBackend;
-  readonly #dialect: Dialect;
 
   /** Created by a Store. */
-  constructor(backend: LeaseBackend, dialect: Dialect = DEFAULT_DIALECT) {
+  constructor(backend: LeaseBackend) {
     this.#backend = backend;
-    this.#dialect = dialect;
   }
 
   /** Asks for a lease: `grant({ ttlMs: 10_000 })`, or `grant(10)` in seconds. */
@@ -68,7 +65,7 @@ export class Leases {
     time: number | (GrantOptions & { readonly ttlMs: number }),
     options?: Omit<GrantOptions, 'ttlMs'>,
   ): Promise<Lease> {
-    const checked = this.#dialect.options('grant', typeof time === 'number' ? options : time, GRANT_CHECKS);
+    const checked = checks.optionsOf('grant', typeof time === 'number' ? options : time, GRANT_CHECKS);
     const { ttlMs, id = 0n, keepAlive = true } = checked;
     if (typeof time === 'number' && ttlMs !== undefined) {
       throw invalid('grant() accepts a TTL in seconds or the "ttlMs" option, not both');
@@ -112,16 +109,13 @@ export class Leases {
 
   /** Ends a lease, which deletes its keys. */
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#backend.revoke(
-      this.#dialect.check(checks.leaseId, 'id', id),
-      this.#dialect.options('revoke', options, CALL_OPTION_CHECKS),
-    );
+    await this.#backend.revoke(checks.leaseId('id', id), checks.optionsOf('revoke', options, CALL_OPTION_CHECKS));
   }
 
   /** Returns a lease's remaining time. */
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
-    const { keys = false, ...call } = this.#dialect.options('timeToLive', options, TIME_TO_LIVE_CHECKS);
-    return await this.#backend.timeToLive(this.#dialect.check(checks.leaseId, 'id', id), { ...call, keys });
+    const { keys = false, ...call } = checks.optionsOf('timeToLive', options, TIME_TO_LIVE_CHECKS);
+    return await this.#backend.timeToLive(checks.leaseId('id', id), { ...call, keys });
   }
 
   /**
@@ -129,14 +123,14 @@ export class Leases {
    * `ttlMs`.
    */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
-    return await this.#backend.list(this.#dialect.options('list', options, CALL_OPTION_CHECKS));
+    return await this.#backend.list(checks.optionsOf('list', options, CALL_OPTION_CHECKS));
   }
 
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     return await this.#backend.keepAliveOnce(
-      this.#dialect.check(checks.leaseId, 'id', id),
-      this.#dialect.options('keepAliveOnce', options, CALL_OPTION_CHECKS),
+      checks.leaseId('id', id),
+      checks.optionsOf('keepAliveOnce', options, CALL_OPTION_CHECKS),
     );
   }
 }

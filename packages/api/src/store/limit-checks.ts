@@ -5,7 +5,7 @@ import { toOwnedBytes } from '../arguments/checks.js';
 import { mayBatch, WriteBatcher } from '../common/write-batcher.js';
 import { BasicStore } from './basic-store.js';
 import { Extension } from './extension.js';
-import type { TxnSender } from './writes.js';
+import type { Writes } from './writes.js';
 
 export interface LimitCheck {
   /** A bucket's key, or the prefix of a window's keys. */
@@ -29,7 +29,7 @@ type LimitResult = number | undefined;
 export const BATCH_CHECKS_MAX = 32;
 
 export class LimitChecks {
-  readonly #writes: TxnSender;
+  readonly #writes: Writes;
   readonly #change: Change;
   readonly #extension: Extension;
   readonly #batcher: WriteBatcher<LimitCheck, LimitResult>;

@@ -11,7 +11,7 @@ import {
   type SelectionOptions,
 } from '../arguments/selection.js';
 import { checks } from '../arguments/store-checks.js';
-import type { Bytes } from '../arguments/values.js';
+import { type Bytes, isUint8Array } from '../arguments/values.js';
 import { isPlain } from '../common/copy.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
@@ -184,6 +184,31 @@ export interface Operations {
   ) => Operation;
 }
 
+const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'requestTxn'] as const;
+
+export function checkedCondition(condition: Condition): Condition {
+  if (!isUint8Array(condition?.key)) {
+    throw checks.invalidValue('a condition', condition, 'a condition created with `when`');
+  }
+  return condition;
+}
+
+export function checkedOperation(operation: Operation): Operation {
+  if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
+    throw checks.invalidValue(
+      'an operation',
+      operation,
+      operation instanceof Promise
+        ? 'an operation, not a promise (did you forget to await it?)'
+        : 'an operation created with `op`',
+    );
+  }
+  return operation;
+}
+
+const conditionsOf = checks.listOf((_, one) => checkedCondition(one as Condition), 'a list of conditions');
+const operationsOf = checks.listOf((_, one) => checkedOperation(one as Operation), 'a list of operations');
+
 /** Makes operations for transactions. Each list of operations may put a key only once. */
 export const op: Operations = {
   get: (one) => ({ requestRange: { key: checks.key('key', one) } }),
@@ -213,7 +238,13 @@ export const op: Operations = {
     const { key, rangeEnd } = rangeOfKeys('delete', keys);
     return { requestDeleteRange: { key, rangeEnd, prevKv: previous } };
   },
-  txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
+  txn: (compare, success, failure = []) => ({
+    requestTxn: {
+      compare: conditionsOf('conditions', compare),
+      success: operationsOf('success', success),
+      failure: operationsOf('failure', failure),
+    },
+  }),
 };
 
 /** Builds a put operation from already validated arguments. */

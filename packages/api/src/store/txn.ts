@@ -1,20 +1,17 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
 
-import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import { CALL_OPTION_CHECKS, type CallOptions, withoutNegativeDeadline } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/store-checks.js';
-import { isUint8Array } from '../arguments/values.js';
 import { addCallerStacks } from '../common/stacks.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
+import { checkedCondition, checkedOperation } from './operations.js';
 import { withRefusedKey } from './refused-keys.js';
-import { GUARD_CHECKS, type Guards, type TxnSender } from './writes.js';
+import { GUARD_CHECKS, type Guards, type Writes } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
 
 export const COMMIT_CHECKS: OptionChecks<CommitOptions> = { ...CALL_OPTION_CHECKS, ...GUARD_CHECKS };
-
-const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'requestTxn'] as const;
 
 /**
  * A transaction: `store.txn().when(when.absent('a')).do(op.put('a', '1')).otherwise(op.get('a')).commit()`. You may
@@ -25,16 +22,16 @@ export class Txn {
     addCallerStacks(Txn.prototype);
   }
 
-  readonly #writes: TxnSender;
-  readonly #dialect: Dialect;
+  readonly #writes: Writes;
+  readonly #isMember: boolean;
   readonly #compare: Condition[] = [];
   readonly #success: Operation[] = [];
   readonly #failure: Operation[] = [];
 
   /** Created by Store.txn(). */
-  constructor(writes: TxnSender, dialect: Dialect = DEFAULT_DIALECT) {
+  constructor(writes: Writes, isMember: boolean = false) {
     this.#writes = writes;
-    this.#dialect = dialect;
+    this.#isMember = isMember;
   }
 
   /** Adds conditions. */
@@ -61,7 +58,11 @@ export class Txn {
    * whose condition was false does not use up its id, unless `otherwise()` writes.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
-    const checked = this.#dialect.options('commit', options, COMMIT_CHECKS);
+    const checked = checks.optionsOf(
+      'commit',
+      this.#isMember ? withoutNegativeDeadline(options) : options,
+      COMMIT_CHECKS,
+    );
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
     try {
       const { revision, succeeded, results, first } = await this.#writes.run(transaction, checked);
@@ -70,24 +71,4 @@ export class Txn {
       throw withRefusedKey(error, this.#success, this.#failure);
     }
   }
-}
-
-export function checkedCondition(condition: Condition): Condition {
-  if (!isUint8Array(condition?.key)) {
-    throw checks.invalidValue('a condition', condition, 'a condition created with `when`');
-  }
-  return condition;
-}
-
-export function checkedOperation(operation: Operation): Operation {
-  if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
-    throw checks.invalidValue(
-      'an operation',
-      operation,
-      operation instanceof Promise
-        ? 'an operation, not a promise (did you forget to await it?)'
-        : 'an operation created with `op`',
-    );
-  }
-  return operation;
 }

@@ -1,7 +1,6 @@
 /** Watches: `store.watch()`. */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { type KeyRange, rangeOf, SELECTION_CHECKS, type SelectionOptions } from '../arguments/selection.js';
 import { checks } from '../arguments/store-checks.js';
 import { bounded } from '../common/bounds.js';
@@ -26,6 +25,11 @@ export interface WatchOptions extends SelectionOptions {
   readonly noDelete?: boolean | undefined;
   /** Abort this signal to end the watch. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events.
+   * Default: none.
+   */
+  readonly deadlineMs?: number | undefined;
 }
 
 const WATCH_CHECKS: OptionChecks<WatchOptions> = {
@@ -34,19 +38,8 @@ const WATCH_CHECKS: OptionChecks<WatchOptions> = {
   previous: checks.flag,
   noPut: checks.flag,
   noDelete: checks.flag,
-  signal: CALL_OPTION_CHECKS.signal,
+  ...CALL_OPTION_CHECKS,
 };
-
-/** Options of `store.watch()`. */
-export interface StoreWatchOptions extends WatchOptions {
-  /**
-   * Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events.
-   * Default: none.
-   */
-  readonly deadlineMs?: number | undefined;
-}
-
-const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, ...CALL_OPTION_CHECKS };
 
 type WatchListeners = Pick<WatchSettings, 'onDoubt' | 'offerProgress'>;
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
@@ -70,9 +63,8 @@ const ENDED = 'the watch has ended';
  * events.
  */
 export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
-  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch' | 'stopError'>;
-  readonly #dialect: Dialect;
-  readonly #options: StoreWatchOptions;
+  readonly #backend: Backend;
+  readonly #options: WatchOptions;
   readonly #range: KeyRange;
   #source: Source | undefined;
   #hasEnded = false;
@@ -84,15 +76,10 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #listeners: WatchListeners = {};
 
   /** Created by Store.watch(). */
-  constructor(
-    backend: Pick<Backend, 'clock' | 'closed' | 'watch'>,
-    options: unknown,
-    dialect: Dialect = DEFAULT_DIALECT,
-  ) {
+  constructor(backend: Backend, options: unknown) {
     this.#backend = backend;
-    this.#dialect = dialect;
-    this.#options = dialect.options('watch', options, STORE_WATCH_CHECKS);
-    this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
+    this.#options = checks.optionsOf('watch', options, WATCH_CHECKS);
+    this.#range = rangeOf('watch', this.#options, 'every key');
     this.#nextRevision = this.#options.startRevision ?? 0;
     // The program may write before its loop begins. The loop throws any error of the start.
     if (this.#nextRevision === 0) this.#openSource()?.first.catch(() => {});
@@ -158,7 +145,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
     // A second loop would miss the events that the first loop has buffered.
     if (this.#isIterated) {
-      throw this.#dialect.errorOf(invalid('a watch can be iterated only once; start a new one at nextRevision'));
+      throw invalid('a watch can be iterated only once; start a new one at nextRevision');
     }
     this.#isIterated = true;
     return withReturnHook(this.#read(itemsOf), () => void this.close());
@@ -193,8 +180,4 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     const error = this.#backend.stopError?.();
     if (error !== undefined && !this.#isClosed && this.#options.signal?.aborted !== true) throw error;
   }
-}
-
-function watchedRangeOf(method: string, options: SelectionOptions): KeyRange {
-  return rangeOf(method, options, 'every key');
 }

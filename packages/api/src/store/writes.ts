@@ -95,12 +95,8 @@ export interface GuardedResult extends TxnResult {
  */
 const [TRUE, FALSE] = ['1', '0'];
 
-/** Sends a transaction with its `fence` and `once` options. */
-export interface TxnSender {
-  run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult>;
-}
-
-export class Writes implements TxnSender {
+/** Sends transactions with their `fence` and `once` options. */
+export class Writes {
   /** @internal */
   readonly contention: ConflictRetrier;
   readonly #backend: Backend;

@@ -2,9 +2,9 @@
  * Type checks for typical uses of the interface. installed.slow.test.ts compiles this file against the installed
  * package.
  */
-import { type AnyStore, type JobHandler, op, open, type Schema, when } from 'quorate';
-import { type AnyStore as AnyClientStore, connect } from 'quorate/client';
-import { type AnyStore as AnyTestStore, testStore } from 'quorate/testing';
+import { type JobHandler, op, open, type Schema, type Store, when } from 'quorate';
+import { connect, type Store as StoreOfClient } from 'quorate/client';
+import { type Store as StoreOfTesting, testStore } from 'quorate/testing';
 
 interface Mail {
   readonly to: string;
@@ -84,10 +84,10 @@ export async function programs(signal: AbortSignal): Promise<void> {
   show(watch.nextRevision, settings.follow({ deadlineMs: 500 }), await store.kv.increment('hits', { ttlMs: 500 }));
   await store.kv.put('a', 'b', { lease: lease.id, keepLease: false });
 
-  const either: AnyStore = testStore();
+  const either: Store = testStore();
   await either.close();
   // oxlint-disable-next-line no-redundant-type-constituents -- `quorate` resolves only once the test installs it
-  const all: readonly (AnyStore & AnyClientStore & AnyTestStore)[] = [
+  const all: readonly (Store & StoreOfClient & StoreOfTesting)[] = [
     either,
     await open({ dir: 'a' }),
     await connect('a:1'),

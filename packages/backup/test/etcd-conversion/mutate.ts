@@ -2,11 +2,12 @@
  * A program that reads damaged databases, so that its memory can be capped. The files have no SHA-256, which would
  * catch every change. It prints how often each cause was named, and its largest size.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { EtcdFileError, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
-import { inspectSnapshot, QuorateError } from '@quorate/replica';
+import { inspectSnapshot, StoreError } from '@quorate/replica';
 import { openEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
 import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
@@ -53,9 +54,9 @@ try {
         await backup.close();
       }
     } catch (error) {
-      const inner = error instanceof QuorateError ? error.cause : error;
+      const inner = error instanceof StoreError ? error.cause : error;
       // The command line prints a stack trace for any other error.
-      const isDamage = error instanceof QuorateError && /^(StoreCodec|Wal)Error$/.test((inner as Error).name);
+      const isDamage = error instanceof StoreError && /^(StoreCodec|Wal)Error$/.test((inner as Error).name);
       const isRefusal = inner instanceof EtcdFileError || isDamage;
       if (!isRefusal) throw new Error(`seed ${seed}`, { cause: error });
       cause = (inner as Error).message.replaceAll(/\d+/g, 'N');

@@ -4,8 +4,9 @@
  * A member streams whatever it has applied, as in etcd, even if it has been cut off for days. A linearizable read
  * before the stream proves that the member has every acknowledged write.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
-import { Client, ClientError } from '@quorate/client';
+import { Client, StoreError } from '@quorate/client';
 import { type ResponseHeader, SERVICES } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -47,7 +48,7 @@ export const REFUSAL_ADVICE =
   "saving a backup without a leader requires the root password. If the member has restarted and has not loaded its users, run the command on the member's own machine. Alternatively, recover with --force-new-cluster (docs/operating/emergencies/lost-majority.md)";
 
 export function isNoLeader(error: unknown): boolean {
-  return error instanceof ClientError && error.etcdName === 'NoLeader';
+  return error instanceof StoreError && error.etcdName === 'NoLeader';
 }
 
 /** Resolves with the first endpoint that is up to date. Rejects with a CliFailure that gives each endpoint's reason. */
@@ -89,7 +90,7 @@ async function confirmUpToDate({
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
     return header === undefined ? [] : [header];
   } catch (error) {
-    if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
+    if (!(error instanceof StoreError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
 
   // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even after it has
@@ -113,14 +114,14 @@ function parseExpectation(memberList: string): BackupExpectation | undefined {
 
 /** A member waits for a leader before it refuses a login, so the deadline may pass first. */
 function isDeadlineExceeded(error: unknown): boolean {
-  return error instanceof ClientError && error.grpcName === 'DEADLINE_EXCEEDED';
+  return error instanceof StoreError && error.grpcName === 'DEADLINE_EXCEEDED';
 }
 
 function noSourceError(errors: readonly unknown[], { addresses, stale }: SourceOptions): unknown {
-  const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
+  const bug = errors.find((error) => !(error instanceof StoreError || error instanceof CliFailure));
   if (bug !== undefined) return bug;
 
-  const failures = errors as readonly (ClientError | CliFailure)[];
+  const failures = errors as readonly (StoreError | CliFailure)[];
   const reasons = failures.map(({ message }, index) => `${addresses[index]}: ${plainMessage(message)}`);
   const codes = failures.map((failure) =>
     failure instanceof CliFailure ? failure.exitCode : exitCodeOf('backup', failure),

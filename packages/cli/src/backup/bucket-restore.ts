@@ -14,8 +14,8 @@ import {
   rebuild,
   recordLatestRestore,
 } from '@quorate/backup';
-import { QuorateError, type RestoreOptions } from '@quorate/replica';
-import { checkRestore, restoreState } from '@quorate/replica/starting';
+import { type RestoreOptions } from '@quorate/replica';
+import { checkRestore, isMemberError, restoreState } from '@quorate/replica/starting';
 import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
@@ -148,7 +148,7 @@ async function withCliErrors<T>(work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {
-    if (!(cause instanceof QuorateError)) throw cause;
+    if (!isMemberError(cause)) throw cause;
     throw new CliFailure(cause.code === 'invalid-argument' ? EXIT.usage : EXIT.failed, cause.message, { cause });
   }
 }

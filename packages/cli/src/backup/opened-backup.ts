@@ -2,16 +2,17 @@
  * Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped
  * etcd.
  */
+
 import { stat } from 'node:fs/promises';
 import { etcdDatabaseIn, openEtcdBackup, type Viewing } from '@quorate/backup/etcd';
 import { nodePlatform } from '@quorate/io/node';
 import {
   inspectSnapshot,
-  QuorateError,
   type RestoreOptions,
   type RestoreResult,
   restore,
   type SnapshotSummary,
+  StoreError,
 } from '@quorate/replica';
 import { restoreConverted } from '@quorate/replica/starting';
 import { archiveProblemOf } from '@quorate/server/config';
@@ -113,6 +114,6 @@ async function readHeader(file: string): Promise<SnapshotHeader> {
   } catch (error) {
     if (!(error instanceof WalError)) throw error;
     const problem = packing === undefined ? `cannot be used: ${error.message}` : packing;
-    throw new QuorateError('invalid-argument', 'invalid', `the snapshot ${problem}`);
+    throw new StoreError('invalid-argument', 'invalid', `the snapshot ${problem}`);
   }
 }

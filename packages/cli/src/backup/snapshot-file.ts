@@ -10,8 +10,8 @@ import { open, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
-import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
-import { writeSnapshotFile } from '@quorate/replica/starting';
+import { inspectSnapshot, type SnapshotSummary } from '@quorate/replica';
+import { isMemberError, writeSnapshotFile } from '@quorate/replica/starting';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /**
@@ -60,7 +60,7 @@ export async function withFileErrors<T>(file: string, work: Promise<T>): Promise
   try {
     return await work;
   } catch (error) {
-    if (error instanceof QuorateError || error instanceof EtcdFileError || isSystemError(error)) {
+    if (isMemberError(error) || error instanceof EtcdFileError || isSystemError(error)) {
       const message = error.message.replace('requireDigest: false', '--skip-hash-check');
       throw new CliFailure(EXIT.failed, `${file}: ${message}`, { cause: error });
     }

@@ -2,7 +2,7 @@
  * Connects a command to etcd's API through @quorate/client, and turns the client's errors into the command's failure.
  */
 
-import { Client, ClientError, type ClientOptions as ClientSettings, type StoreError } from '@quorate/client';
+import { Client, type ClientOptions as ClientSettings, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common';
 import { withAdvice } from '../common/advice.js';
@@ -58,7 +58,7 @@ export function storeFailure(
   group: CommandGroup = 'store',
   message: string = isFullEtcd(error) ? FULL_ETCD : withAdvice(error.message),
 ): CliFailure {
-  const isUnserved = error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED';
+  const isUnserved = error.grpcName === 'UNIMPLEMENTED';
   if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined) {
     return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   }
@@ -83,7 +83,7 @@ export async function withClient<Result>(
 
 /** Converts the client error of an administrative command into a message and an exit code. */
 export function clientFailure(error: unknown): unknown {
-  if (!(error instanceof ClientError)) return error;
+  if (!(error instanceof StoreError)) return error;
   const { endpoint, message } = error;
   return storeFailure(error, 'admin', endpoint === undefined ? message : `${endpoint}: ${message}`);
 }

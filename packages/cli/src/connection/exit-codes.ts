@@ -2,7 +2,7 @@
  * The exit code of a failed request. Groups of commands give different codes for the same error, and scripts rely on
  * each.
  */
-import type { ClientError, ErrorKind } from '@quorate/client';
+import type { ErrorKind, StoreError } from '@quorate/client';
 import { EXIT, type ExitCode } from '../common/io.js';
 
 /**
@@ -11,7 +11,7 @@ import { EXIT, type ExitCode } from '../common/io.js';
  */
 export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
 
-type Failure = Partial<Pick<ClientError, 'refusal' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
+type Failure = Partial<Pick<StoreError, 'refusal' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
 type Cause = NonNullable<Failure[Exclude<keyof Failure, 'kind'>]> | 'any';
 
 /** The first matching row wins. If none matches, the error's `kind` decides. */

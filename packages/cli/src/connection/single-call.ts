@@ -1,6 +1,8 @@
 /** Makes the single call of a command such as `put`: through the client, or as JSON if no endpoint speaks HTTP/2. */
+
 import { messageOf, outcomeOf } from '@quorate/api/common';
-import { Client, ClientError } from '@quorate/client';
+import { Client, StoreError } from '@quorate/client';
+import { grpcError } from '@quorate/client/errors';
 import { searchOnce } from '@quorate/client/search';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
@@ -64,7 +66,7 @@ export async function singleCall<Request, Response>(
     // Send the password with the call. Getting a token needs a leader, and a serializable read must work without one.
     return await client.call(method, request, { metadata: loginHeaders(credentials) });
   } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
+    if (!(error instanceof StoreError)) throw error;
     const address = error.endpoint?.replace(/^https?:\/\//, '') ?? addresses.join();
     const failure = attemptFailure(address, error);
     if (!(failure instanceof TryNext)) throw failure;
@@ -112,14 +114,14 @@ async function callAsJson<Request, Response>(
       throw new CliFailure(EXIT.failed, 'the server does not appear to be running Quorate');
     }
     const outcome = isRepeatable ? 'rejected' : 'unknown';
-    throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
+    throw attemptFailure(address, grpcError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
   }
 
   const outcome = outcomeOf({ grpcCode, message, refusal, stage: 'answered' }, isRepeatable);
-  throw attemptFailure(address, new ClientError(grpcCode, outcome, message, { refusal }));
+  throw attemptFailure(address, grpcError(grpcCode, outcome, message, { refusal }));
 }
 
-function attemptFailure(address: string, error: ClientError): Error {
+function attemptFailure(address: string, error: StoreError): Error {
   const reason = `${address}: ${plainMessage(error.message)}`;
   const failure = storeFailure(error, 'once');
   if (failure.exitCode === EXIT.unavailable) return new TryNext(reason);

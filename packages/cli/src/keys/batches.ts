@@ -1,6 +1,7 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
+
 import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
-import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
+import { type ClientStore, op, StoreError } from '@quorate/client';
 import { TransactionPacker } from '@quorate/server/common';
 
 /** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
@@ -135,7 +136,7 @@ export class BatchWriter {
       for (const [id, ttlMs] of pending) {
         if (id === undefined || ttlMs === undefined) continue;
         await this.#store.leases.grant({ id, ttlMs, keepAlive: false }).catch((error: unknown) => {
-          if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
+          if (!(error instanceof StoreError) || error.etcdName !== 'LeaseExists') throw error;
         });
       }
     };

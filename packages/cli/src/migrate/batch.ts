@@ -5,7 +5,7 @@
  * revision wins, so a tie would produce two winners. Lock and election keys always have leases. Two leased keys
  * therefore share a transaction only if they had the same revision in the source.
  */
-import { ClientError, type Operation } from '@quorate/client';
+import { type Operation, StoreError } from '@quorate/client';
 import { printable, TransactionPacker } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
 import type { MigrationTarget } from './target.js';
@@ -102,7 +102,7 @@ export class CopyBatch {
 
 /** Whether the target refused a request for its size, under either etcd's limit or gRPC's larger one. */
 function isTooLarge(error: unknown): boolean {
-  return error instanceof ClientError && error.code === 'request-too-large';
+  return error instanceof StoreError && error.code === 'request-too-large';
 }
 
 function tooLargeError(key: Buffer, bytes: number, cause: unknown): MigrationFailure {

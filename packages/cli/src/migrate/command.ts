@@ -6,7 +6,7 @@
  */
 
 import { appendFileSync } from 'node:fs';
-import { Client } from '@quorate/client';
+import { Client, ClientStore } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import type { ClientResponse } from '@quorate/server/calling';
 import { printable } from '@quorate/server/common';
@@ -60,6 +60,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   const { from, to, usersFile, json, allowLowerRevisions, ...settings } = options;
   const source = new Client(settingsOf(from));
   const target = new Client(settingsOf(to));
+  const stores = { source: new ClientStore(source), target: new ClientStore(target) };
 
   const cutOver = new AbortController();
   const removeHandler = onStopSignals(['SIGINT'], () => {
@@ -77,7 +78,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
       io.err(`deleting ${deleted} of the target's ${pluralize(targetKeys, 'key')} and overwriting the rest\n`);
 
-    const raise = createRevisionRaiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
+    const raise = createRevisionRaiser(stores.target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
       const obstacle = await raise(above);
       if (obstacle === undefined) return true;
@@ -94,7 +95,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     const result = await withProgress(io, { label: 'listing the keys' }, (display) => {
       const onProgress = display.isShown ? terminalProgress(display) : logProgress(io);
       const callbacks = { ...users, onProgress, onReplace, raiseRevision };
-      return Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
+      return Migration.run({ ...stores, cutOver: cutOver.signal, ...callbacks, ...settings });
     });
 
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
@@ -113,7 +114,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     throw clientFailure(error);
   } finally {
     removeHandler();
-    await Promise.all([source.close(), target.close()]);
+    await Promise.all([stores.source.close(), stores.target.close()]);
   }
 }
 
@@ -171,7 +172,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
  * undefined.
  */
 function createRevisionRaiser(
-  target: Client,
+  target: ClientStore,
   connection: ConnectionSettings,
 ): (above: number) => Promise<string | undefined> {
   let hasHttp = false;
@@ -191,7 +192,8 @@ function createRevisionRaiser(
         triesNext,
       });
     } catch (error) {
-      if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) httpFailures += 1;
+      if (!hasHttp && (await target.client.maintenance.status().catch(() => undefined)) !== undefined)
+        httpFailures += 1;
       if (hasHttp || httpFailures < HTTP_FAILURES_MAX) throw error;
       return undefined;
     }

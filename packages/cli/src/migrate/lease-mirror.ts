@@ -11,8 +11,10 @@
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to
  * expire.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Client, ClientError } from '@quorate/client';
+import type { ClientStore } from '@quorate/client';
+import { StoreError } from '@quorate/client';
 import { withRetries } from './target.js';
 
 const POLL_INTERVAL_MIN_MS = 500;
@@ -29,13 +31,13 @@ interface MirroredLease {
 }
 
 export class LeaseMirror {
-  readonly #source: Client;
-  readonly #target: Client;
+  readonly #source: ClientStore;
+  readonly #target: ClientStore;
   readonly #leases = new Map<bigint, MirroredLease>();
   /** Whether a lease and its keys have disappeared from the target while the lease still exists in the source. */
   #hasLostLease = false;
 
-  constructor(source: Client, target: Client) {
+  constructor(source: ClientStore, target: ClientStore) {
     this.#source = source;
     this.#target = target;
   }
@@ -130,10 +132,10 @@ export class LeaseMirror {
   async #grant(id: bigint, ttl: number): Promise<{ readonly ttlSeconds: number; readonly renewedMs: number }> {
     const renewedMs = performance.now();
     try {
-      const lease = await withRetries(() => this.#target.leases.grant(ttl, { id, keepAlive: false }));
+      const lease = await withRetries(() => this.#target.leases.grant(Math.max(1, ttl), { id, keepAlive: false }));
       return { ttlSeconds: lease.ttlSeconds, renewedMs };
     } catch (error) {
-      if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
+      if (!(error instanceof StoreError) || error.etcdName !== 'LeaseExists') throw error;
     }
     // The lease already exists in the target, so renew it instead. Either an earlier migration run created the lease,
     // or this run did and the response was lost.

@@ -23,7 +23,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { withIdleTimeout } from '@quorate/api/common';
 import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
-import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
+import type { ClientStore } from '@quorate/client';
+import { type KeyValue, op, StoreError, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { identityOf } from '../connection/cluster-identity.js';
 import { CopyBatch } from './batch.js';
@@ -46,8 +47,8 @@ export interface MigrationProgress {
 }
 
 export interface MigrationOptions {
-  readonly source: Client;
-  readonly target: Client;
+  readonly source: ClientStore;
+  readonly target: ClientStore;
   /**
    * Allows migrating into a non-empty target. The migration then deletes the keys that exist only in the target, up to
    * a limit:
@@ -127,11 +128,14 @@ export class Migration {
   }
 
   /**
-   * Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError.
+   * Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or StoreError.
    */
   static async run(options: MigrationOptions): Promise<MigrationResult> {
     const key = Buffer.from(PROGRESS_MARKER_KEY);
-    const [from, to] = await Promise.all([identityOf(options.source, key), identityOf(options.target, key)]);
+    const [from, to] = await Promise.all([
+      identityOf(options.source.client, key),
+      identityOf(options.target.client, key),
+    ]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
 
     const mayReplace = async (keys: number): Promise<void> => {
@@ -167,7 +171,7 @@ export class Migration {
         const result = end === undefined ? undefined : await this.#finish(end);
         if (result !== undefined) return result;
       } catch (error) {
-        if (!(error instanceof ClientError) || !needsResync(error)) throw error;
+        if (!(error instanceof StoreError) || !needsResync(error)) throw error;
       }
 
       // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a
@@ -466,7 +470,7 @@ function* chunkKeys(listed: readonly SourceKey[]): Generator<readonly SourceKey[
   if (part.length > 0) yield part;
 }
 
-function needsResync({ etcdName }: ClientError): boolean {
+function needsResync({ etcdName }: StoreError): boolean {
   return etcdName === 'Compacted' || etcdName === 'LeaseNotFound';
 }
 

@@ -3,7 +3,7 @@
  * mistake.
  */
 
-import type { Client } from '@quorate/client';
+import type { ClientStore } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { MigrationFailure } from './failure.js';
 
@@ -19,8 +19,8 @@ export interface TargetReplacement {
  * from the target. `deletedMax` defaults to the number of keys in the source.
  */
 export async function checkReplacement(
-  source: Client,
-  target: Client,
+  source: ClientStore,
+  target: ClientStore,
   deletedMax: number | undefined,
 ): Promise<TargetReplacement> {
   const replacement = await compare(source, target);
@@ -42,7 +42,7 @@ export async function checkReplacement(
 /**
  * Counts the keys that exist only in the target. Scans both clusters in key order and walks the two lists side by side.
  */
-async function compare(source: Client, target: Client): Promise<TargetReplacement> {
+async function compare(source: ClientStore, target: ClientStore): Promise<TargetReplacement> {
   const there = source.kv.scan({ keysOnly: true });
   let [sourceKeys, targetKeys, deleted] = [0, 0, 0];
   let next = await there.next();

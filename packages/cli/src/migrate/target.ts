@@ -4,9 +4,12 @@
  * being applied twice or out of order, and keeps two migrations from interleaving. The marker also tells the next run
  * where to continue.
  */
+
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Client, ClientError, type KeyValue, type Operation, op, when } from '@quorate/client';
+import type { ClientStore } from '@quorate/client';
+import { type KeyValue, type Operation, op, when } from '@quorate/client';
+import { isGrpcError } from '@quorate/client/errors';
 import { type MessageInit, type PutRequest, SERVICES } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
 import { MigrationFailure } from './failure.js';
@@ -24,7 +27,7 @@ export interface ProgressMarker {
 }
 
 export class MigrationTarget {
-  readonly client: Client;
+  readonly store: ClientStore;
   readonly sourceClusterId: string;
   /**
    * Whether the target already had keys when this run started. The keys may be the target's own data or copies from an
@@ -36,8 +39,8 @@ export class MigrationTarget {
   readonly #runId: string = randomUUID();
   #txnCount = 0;
 
-  private constructor(client: Client, marker: ProgressMarker, markerRevision: number, hadKeys: boolean) {
-    this.client = client;
+  private constructor(store: ClientStore, marker: ProgressMarker, markerRevision: number, hadKeys: boolean) {
+    this.store = store;
     this.sourceClusterId = marker.sourceClusterId;
     this.hadKeys = hadKeys;
     this.#revision = marker.revision;
@@ -49,13 +52,13 @@ export class MigrationTarget {
    * migration.
    */
   static async open(
-    client: Client,
+    store: ClientStore,
     sourceCluster: bigint,
     mayReplace: (keys: number) => Promise<void>,
     onAccepted?: () => Promise<void>,
   ): Promise<MigrationTarget> {
     const sourceClusterId = String(sourceCluster);
-    const found = await withRetries(() => client.kv.get(PROGRESS_MARKER_KEY));
+    const found = await withRetries(() => store.kv.get(PROGRESS_MARKER_KEY));
     if (found !== undefined) {
       const marker = JSON.parse(found.value.toString()) as ProgressMarker;
       if (marker.sourceClusterId !== sourceClusterId) {
@@ -65,17 +68,17 @@ export class MigrationTarget {
         );
       }
       await onAccepted?.();
-      return new MigrationTarget(client, marker, found.modRevision, true);
+      return new MigrationTarget(store, marker, found.modRevision, true);
     }
 
-    const { count } = await withRetries(() => client.kv.range({ countOnly: true }));
+    const { count } = await withRetries(() => store.kv.range({ countOnly: true }));
     if (count > 0) await mayReplace(count);
     await onAccepted?.();
 
     const marker = { sourceClusterId, revision: 0 };
-    const { created, revision } = await client.kv.create(PROGRESS_MARKER_KEY, JSON.stringify(marker));
+    const { created, revision } = await store.kv.create(PROGRESS_MARKER_KEY, JSON.stringify(marker));
     if (!created) throw new MigrationFailure('another migration to this target has already started');
-    return new MigrationTarget(client, marker, revision, count > 0);
+    return new MigrationTarget(store, marker, revision, count > 0);
   }
 
   /** Source revision up to which all changes have been copied. */
@@ -99,7 +102,7 @@ export class MigrationTarget {
     });
 
     await withRetries(async () => {
-      const result = await this.client.kv
+      const result = await this.store.kv
         .txn()
         .when(when.modRevision(PROGRESS_MARKER_KEY, '=', this.#markerRevision))
         .do(...operations, op.put(PROGRESS_MARKER_KEY, text))
@@ -129,13 +132,13 @@ export class MigrationTarget {
    */
   async applyLargePut(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);
-    await withRetries(() => this.client.call(SERVICES['etcdserverpb.KV'].Put, put));
+    await withRetries(() => this.store.client.call(SERVICES['etcdserverpb.KV'].Put, put));
     await this.apply([], this.#revision);
   }
 
   /** Deletes the progress marker. */
   async finish(): Promise<void> {
-    await withRetries(() => this.client.kv.delete(PROGRESS_MARKER_KEY));
+    await withRetries(() => this.store.kv.delete(PROGRESS_MARKER_KEY));
   }
 }
 
@@ -158,7 +161,7 @@ export async function withRetries<T>(
 }
 
 function isTransientError(error: unknown): boolean {
-  if (!(error instanceof ClientError)) return false;
+  if (!isGrpcError(error)) return false;
   const { grpcName, refusal, outcome } = error;
   if (refusal === 'RateLimited' || REFUSALS[refusal].retry === 'soon') return true;
   return outcome !== 'invalid' && ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'INTERNAL'].includes(grpcName);

@@ -3,8 +3,10 @@
  * password. Users that are known to have no password stay without one. A second run adds whatever is missing and leaves
  * existing passwords unchanged.
  */
+
 import { randomBytes } from 'node:crypto';
-import { type Client, ClientError, type Permission } from '@quorate/client';
+import { type Client, type Permission, StoreError } from '@quorate/client';
+import { isGrpcError } from '@quorate/client/errors';
 import { SERVICES } from '@quorate/proto';
 import type { RefusalCode } from '@quorate/proto/refusals';
 
@@ -65,8 +67,8 @@ export async function isAuthEnabled(client: Client): Promise<boolean> {
     return (await client.auth.status()).enabled;
   } catch (error) {
     // Some releases of etcd give the status only to root. A refusal for lack of permission needs authentication.
-    if (error instanceof ClientError && error.kind === 'denied') return true;
-    if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
+    if (error instanceof StoreError && error.kind === 'denied') return true;
+    if (!(error instanceof StoreError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
     return (await probeLogin(client, '')) !== 'AuthNotEnabled';
   }
 }
@@ -78,7 +80,7 @@ async function isQuorate(source: Client): Promise<boolean> {
     await source.call(SERVICES['etcdserverpb.KV'].Put, request);
     return false;
   } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
+    if (!(error instanceof StoreError)) throw error;
     return error.refusal === 'Invalid';
   }
 }
@@ -93,7 +95,7 @@ async function probeLogin(source: Client, name: string): Promise<RefusalCode | u
     return undefined;
   } catch (error) {
     const expected: readonly RefusalCode[] = ['AuthFailed', 'NoPasswordUser', 'AuthNotEnabled', 'LoginThrottled'];
-    if (error instanceof ClientError && expected.includes(error.refusal)) return error.refusal;
+    if (isGrpcError(error) && expected.includes(error.refusal)) return error.refusal;
     throw error;
   }
 }
@@ -107,10 +109,10 @@ async function grant({ auth }: Client, role: string, { access, key, rangeEnd }: 
   else await auth.grantPermission(role, access, { from: key, to: rangeEnd });
 }
 
-async function ignoreError(name: ClientError['etcdName'], change: Promise<void>): Promise<void> {
+async function ignoreError(name: StoreError['etcdName'], change: Promise<void>): Promise<void> {
   try {
     await change;
   } catch (error) {
-    if (!(error instanceof ClientError) || error.etcdName !== name) throw error;
+    if (!(error instanceof StoreError) || error.etcdName !== name) throw error;
   }
 }

@@ -1,6 +1,6 @@
 /** Counts and hashes a cluster's keys, values and leases in key order, so that two clusters can be compared. */
 import { createHash } from 'node:crypto';
-import type { Client } from '@quorate/client';
+import type { ClientStore } from '@quorate/client';
 import { isProgressMarker } from './target.js';
 
 export interface StoreDigest {
@@ -10,11 +10,11 @@ export interface StoreDigest {
 }
 
 /** Counts and hashes the cluster's keys at the given revision, by default the latest. */
-export async function computeDigest(client: Client, revision?: number): Promise<StoreDigest> {
+export async function computeDigest(store: ClientStore, revision?: number): Promise<StoreDigest> {
   const digest = createHash('sha256');
   const numbers = Buffer.alloc(16);
   let keys = 0;
-  for await (const keyValue of client.kv.scan(revision === undefined ? {} : { revision })) {
+  for await (const keyValue of store.kv.scan(revision === undefined ? {} : { revision })) {
     if (isProgressMarker(keyValue)) continue;
     const { key, value, lease } = keyValue;
     numbers.writeUInt32BE(key.length, 0);

@@ -1,8 +1,9 @@
 /**
  * Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key.
  */
+
 import { ttlMsUntil } from '@quorate/api/internal';
-import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
+import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 const CONCURRENT_TXNS_MAX = 8;
@@ -102,7 +103,7 @@ export async function write(store: ClientStore, unwritten: PendingWrites, listen
 
 /** Whether a batch was too large. Batches are sized for the default limits, but a server may have lower ones. */
 function exceedsLimit(error: unknown): boolean {
-  return error instanceof ClientError && (error.code === 'request-too-large' || error.etcdName === 'TooManyOps');
+  return error instanceof StoreError && (error.code === 'request-too-large' || error.etcdName === 'TooManyOps');
 }
 
 /**

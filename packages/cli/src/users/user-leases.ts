@@ -1,6 +1,6 @@
 /** `quorate user leases` and `revoke-leases`: root finds the user who holds too many leases, and ends them. */
 
-import { type Client, ClientError } from '@quorate/client';
+import { type Client, StoreError } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';
@@ -44,11 +44,11 @@ export async function revokeLeases(io: CliIo, name: string, options: ClientFlags
     const revokeNext = async (): Promise<void> => {
       for (const id of ids) {
         try {
-          await client.leases.revoke(id);
+          await client.call(SERVICES['etcdserverpb.Lease'].LeaseRevoke, { ID: id });
           revoked += 1;
         } catch (error) {
           // The lease may have ended since it was listed.
-          if (!(error instanceof ClientError) || error.etcdName !== 'LeaseNotFound') throw error;
+          if (!(error instanceof StoreError) || error.etcdName !== 'LeaseNotFound') throw error;
         }
       }
     };

@@ -1,5 +1,5 @@
 /** `quorate auth`, `user` and `role`. */
-import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
+import { type Access, type KeySelection, type Permission, StoreError } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import {
   CLUSTER_PERMISSIONS,
@@ -31,7 +31,7 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
     try {
       await auth.enable();
     } catch (error) {
-      const name = error instanceof ClientError ? error.etcdName : undefined;
+      const name = error instanceof StoreError ? error.etcdName : undefined;
       if (name === 'RootUserNotExist') {
         throw new CliFailure(EXIT.failed, 'the root user does not exist: create it with `quorate user add root`');
       }

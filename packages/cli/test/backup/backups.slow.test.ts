@@ -2,6 +2,7 @@
  * Tests which member a backup comes from, and the advice for a lost majority. recovery/lost-majority.slow.test.ts has
  * real members.
  */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { bestSurvivor } from '@quorate/server/common';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate as plainQuorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { testModes } from '@quorate/testkit/servers/modes';
@@ -132,7 +134,7 @@ test('no file is left behind when a backup download is corrupt, truncated or int
   const { address } = await runPlain(t);
   const client = new Client({ endpoints: [address] });
   t.after(() => client.close());
-  await client.kv.put('large', Buffer.alloc(600_000));
+  await storeOf(client).kv.put('large', Buffer.alloc(600_000));
   const pieces: Buffer[] = [];
   for await (const piece of client.maintenance.snapshot()) pieces.push(piece);
   const file = backupFile(t);

@@ -1,4 +1,5 @@
 /** Moves real etcds to Quorate and back, with etcd's own tools. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,10 +9,12 @@ import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
+import type { ClientStore } from '@quorate/client';
 import { Client, op } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { EtcdServers, QUORATE_ETCD, STEADY_FLAGS, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { quorate } from '@quorate/testkit/servers/command-line';
 
@@ -84,11 +87,11 @@ async function start(
 async function as<T>(
   { endpoints }: EtcdServers,
   user: keyof typeof PASSWORDS | '',
-  use: (client: Client) => Promise<T>,
+  use: (store: ClientStore) => Promise<T>,
 ): Promise<T> {
   const client = new Client({ endpoints, ...(user && { auth: { user, password: PASSWORDS[user] } }) });
   try {
-    return await use(client);
+    return await use(storeOf(client));
   } finally {
     await client.close();
   }
@@ -96,7 +99,7 @@ async function as<T>(
 
 const COMPACTED = 30;
 
-async function fill({ kv, leases, auth }: Client): Promise<void> {
+async function fill({ kv, leases, client: { auth } }: ClientStore): Promise<void> {
   const [kept, revoked] = [
     await leases.grant(900, { keepAlive: false }),
     await leases.grant(800, { keepAlive: false }),
@@ -130,7 +133,7 @@ async function fill({ kv, leases, auth }: Client): Promise<void> {
  * the users.
  */
 function viewOf(servers: EtcdServers): Promise<unknown> {
-  return as(servers, 'root', async (client) => {
+  return as(servers, 'root', async ({ client }) => {
     const last = (await client.call(Range, EVERY_KEY)).header?.revision ?? 0;
     const past = [];
     for (const revision of [COMPACTED, 45, last - 1, last]) {
@@ -145,8 +148,8 @@ function viewOf(servers: EtcdServers): Promise<unknown> {
       if (events.at(-1)?.kv?.modRevision === last) break;
     }
     const leases = [];
-    for (const id of (await client.leases.list()).toSorted((one, other) => Number(one - other))) {
-      const { grantedSeconds, keys } = await client.leases.timeToLive(id, { keys: true });
+    for (const id of (await storeOf(client).leases.list()).toSorted((one, other) => Number(one - other))) {
+      const { grantedSeconds, keys } = await storeOf(client).leases.timeToLive(id, { keys: true });
       leases.push({ id, grantedSeconds, keys: keys.map(String).toSorted() });
     }
     const users = [
@@ -187,7 +190,7 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
 
   const second = await start(t, QUORATE_ETCD, (flags) => succeeds('snapshot', 'restore', there, ...flags));
   assert.deepEqual(await viewOf(second), atEtcd);
-  await as(second, 'root', async ({ kv, auth }) => {
+  await as(second, 'root', async ({ kv, client: { auth } }) => {
     await kv.txn().do(op.put('b', '1'), op.put('a', '2')).commit();
     await auth.addUser('bert', PASSWORDS.bert);
     await auth.grantRole('bert', 'app');
@@ -209,10 +212,10 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
   assert.deepEqual(await viewOf(third), atQuorate);
   await as(third, 'bert', ({ kv }) => kv.get('leased'));
   // etcd must also be able to change the trees that Quorate has written.
-  const revision = await as(third, 'root', async ({ kv }) => {
+  const revision = await as(third, 'root', async ({ kv, client }) => {
     await kv.deleteRange({ prefix: 'z/' });
     const last = (await kv.put('at etcd', 'again')).revision;
-    await kv.compact(last, { physical: true });
+    await client.call(SERVICES['etcdserverpb.KV'].Compact, { revision: last, physical: true });
     return last;
   });
   const again = JSON.parse(
@@ -270,7 +273,7 @@ describe('migrating from etcd with snapshots', { skip: skipWithoutEtcd() }, () =
 it('setting an empty password locks the user out, as in etcd 3.7', async (t) => {
   const servers = await start(t, QUORATE_ETCD);
   const { UserAdd, UserChangePassword, Authenticate } = SERVICES['etcdserverpb.Auth'];
-  await as(servers, '', async (client) => {
+  await as(servers, '', async ({ client }) => {
     for (const user of ['root', 'anna'] as const) await client.auth.addUser(user, PASSWORDS[user]);
     await client.auth.grantRole('root', 'root');
     await assert.rejects(client.call(UserAdd, { name: 'bert', hashedPassword: 'JDJh' }), /send "password"/);
@@ -281,7 +284,7 @@ it('setting an empty password locks the user out, as in etcd 3.7', async (t) => 
       await assert.rejects(client.call(Authenticate, { name: 'anna', password }), /authentication failed/);
     }
   });
-  await as(servers, 'root', async (client) => {
+  await as(servers, 'root', async ({ client }) => {
     await client.call(UserChangePassword, { name: 'anna', password: 'new' });
     await client.call(Authenticate, { name: 'anna', password: 'new' });
   });

@@ -2,6 +2,7 @@
  * Tests `quorate snapshot` with real members: saves a snapshot of a live cluster, verifies it, and restores it on three
  * members.
  */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -24,8 +25,10 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Client } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
 import type { EtcdServers } from '@quorate/testkit';
 import { WITHOUT_LINKS, WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import type { CliResult } from '@quorate/testkit/servers/command-line';
@@ -45,9 +48,9 @@ function suite(mode: Mode): void {
   before(async () => {
     servers = await mode.startServers();
     client = new Client(mode.clientOptions(servers.endpoints));
-    for (let index = 0; index < 50; index += 1) await client.kv.put(`k${index % 40}`, `v${index}`);
-    const lease = await client.leases.grant(600, { keepAlive: false });
-    await client.kv.put('leased', 'x', { lease: lease.id });
+    for (let index = 0; index < 50; index += 1) await storeOf(client).kv.put(`k${index % 40}`, `v${index}`);
+    const lease = await storeOf(client).leases.grant(600, { keepAlive: false });
+    await storeOf(client).kv.put('leased', 'x', { lease: lease.id });
     const saved = await quorate('snapshot', 'save', backup, '-e', servers.endpoints[0] as string);
     assert.deepEqual([saved.code, saved.err], [0, '']);
   });
@@ -217,18 +220,22 @@ function suite(mode: Mode): void {
     const reader = new Client(mode.clientOptions(restored.endpoints));
     try {
       for (const endpoint of restored.endpoints) {
-        const { count } = await reader.kv.range({ endpoint });
+        const { count } = await reader.call(
+          SERVICES['etcdserverpb.KV'].Range,
+          { key: Buffer.of(0), rangeEnd: Buffer.of(0) },
+          { endpoint },
+        );
         assert.equal(count, 41);
       }
-      assert.equal((await reader.kv.get('k3'))?.value.toString(), 'v43');
-      const { revision } = await reader.kv.put('after', 'the restore');
+      assert.equal((await storeOf(reader).kv.get('k3'))?.value.toString(), 'v43');
+      const { revision } = await storeOf(reader).kv.put('after', 'the restore');
       assert.ok(revision > before.revision + 1000);
       const { clusterId, members } = await reader.cluster.members();
       assert.notEqual(clusterId, before.clusterId);
       assert.deepEqual(members.map(({ name }) => name).toSorted(), ['m0', 'm1', 'm2']);
-      await assert.rejects(reader.kv.get('k3', { revision: before.revision }), { etcdName: 'Compacted' });
-      const [lease] = await reader.leases.list();
-      const { remainingSeconds, keys } = await reader.leases.timeToLive(lease as bigint, { keys: true });
+      await assert.rejects(storeOf(reader).kv.get('k3', { revision: before.revision }), { etcdName: 'Compacted' });
+      const [lease] = await storeOf(reader).leases.list();
+      const { remainingSeconds, keys } = await storeOf(reader).leases.timeToLive(lease as bigint, { keys: true });
       assert.ok(remainingSeconds > 500 && remainingSeconds <= 600);
       assert.deepEqual(keys.map(String), ['leased']);
     } finally {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { directDoor, type Member, type OpenOptions, open } from '@quorate/replica';
+import { type Member, type OpenOptions, open } from '@quorate/replica';
 import { HealthChecks } from '@quorate/server/internal';
 import { Metrics } from '@quorate/server/running';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';
@@ -34,7 +34,7 @@ async function openThree(t: TestContext): Promise<readonly [Member, Member, Memb
 /** Flips a bit in the member's memory: the store returns a view of its own bytes. */
 async function flip(member: Member, bit: number): Promise<void> {
   await member.kv.get('key');
-  const { value } = directDoor(member.door).store().get('key') ?? assert.fail('the key exists');
+  const { value } = member.door.store().get('key') ?? assert.fail('the key exists');
   value[0] = (value[0] ?? 0) ^ bit;
 }
 
@@ -77,7 +77,7 @@ test('quorate check raises the CORRUPT alarm and names the member whose data dif
   await assert.rejects(a.kv.put('key', 'more'), { code: 'corrupt' });
 
   // The alarm keeps the remaining differing member running.
-  const served = await runEtcd(t, { door: () => directDoor(c.door), cluster: c.cluster });
+  const served = await runEtcd(t, { door: () => c.door, cluster: c.cluster });
   const watch = (): Promise<string> =>
     fetch(`http://${served.address}/v3/watch`, {
       method: 'POST',

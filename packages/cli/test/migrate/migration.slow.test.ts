@@ -2,11 +2,13 @@
  * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. A
  * refused migration must not delete any key.
  */
+
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, ClientStore, type KeyValue, op } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/replica';
 import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
 import { CopyBatch } from '../../src/migrate/batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from '../../src/migrate/difference.js';
@@ -51,8 +53,8 @@ async function pair(t: TestContext): Promise<Pair> {
   const [source, target] = servers.map(({ address }) => new Client({ endpoints: [address] })) as [Client, Client];
   t.after(() => Promise.all([source.close(), target.close()]));
   const base = {
-    source,
-    target,
+    source: storeOf(source),
+    target: storeOf(target),
     replaceTarget: false,
     untilSynced: true,
     keysPerSecond: 0,
@@ -69,7 +71,7 @@ async function pair(t: TestContext): Promise<Pair> {
 }
 
 async function queue(client: Client, prefix: string): Promise<readonly KeyValue[]> {
-  return (await client.kv.range({ prefix, sort: { by: 'create' } })).keyValues;
+  return (await storeOf(client).kv.range({ prefix, sort: { by: 'create' } })).keyValues;
 }
 
 const names = (keyValues: readonly KeyValue[]): readonly string[] => keyValues.map(({ key }) => key.toString());
@@ -77,15 +79,17 @@ const names = (keyValues: readonly KeyValue[]): readonly string[] => keyValues.m
 const failAtVerify: MigrationOptions['onProgress'] = ({ phase }) => assert.notEqual(phase, 'verify');
 
 const raiserOf =
-  ({ kv }: Member) =>
+  (member: Member) =>
   async (above: number): Promise<boolean> => {
-    await kv.execute({ operation: { kind: 'raise-revision', revision: above }, limits: undefined });
+    await member
+      .servedKv(undefined)
+      .execute({ operation: { kind: 'raise-revision', revision: above }, limits: undefined });
     return true;
   };
 
 async function assertNotLowered({ source, target }: Pair, keys: readonly string[]): Promise<void> {
   for (const key of keys) {
-    const [before, after] = [await source.kv.get(key), await target.kv.get(key)];
+    const [before, after] = [await storeOf(source).kv.get(key), await storeOf(target).kv.get(key)];
     assert.deepEqual(after?.value, before?.value);
     assert.ok((after?.modRevision ?? 0) >= (before?.modRevision ?? Infinity), `${key}: ${after?.modRevision}`);
   }
@@ -95,12 +99,12 @@ describe('live migration', () => {
   test('a migration never gives a key a lower revision on the target than it has on the source', async (t) => {
     const both = await pair(t);
     const { source, member, origin, migrate } = both;
-    for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
+    for (let n = 0; n < 20; n += 1) await storeOf(source).kv.put('copied', String(n));
     const cutOver = new AbortController();
     // Raising the source's revision stands for a million writes, which leave the first raise of the target behind.
     const write = async (): Promise<void> => {
       await raiserOf(origin)(1_000_000);
-      await source.kv.put('followed', 'x');
+      await storeOf(source).kv.put('followed', 'x');
       cutOver.abort();
     };
     let writing: Promise<void> | undefined;
@@ -113,7 +117,7 @@ describe('live migration', () => {
 
   test('a resumed migration rewrites keys whose revision is lower on the target than on the source', async (t) => {
     const both = await pair(t);
-    for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
+    for (let n = 0; n < 20; n += 1) await storeOf(both.source).kv.put('a', String(n));
     await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
     await both.migrate({ raiseRevision: raiserOf(both.member) });
     await assertNotLowered(both, ['a']);
@@ -121,23 +125,27 @@ describe('live migration', () => {
 
   test("a migration preserves a lock even if the cut-over takes longer than the lock's TTL", async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(5);
-    await source.kv.put('lock/1', 'holder', { lease: lease.id });
+    const lease = await storeOf(source).leases.grant(5);
+    await storeOf(source).kv.put('lock/1', 'holder', { lease: lease.id });
     const onVerified = async (): Promise<void> => {
-      const { id } = await target.leases.grant(5, { keepAlive: false });
-      await until(async () => !(await target.leases.list()).includes(id), 'a lease of the same TTL has expired');
+      const { id } = await storeOf(target).leases.grant(5, { keepAlive: false });
+      await until(
+        async () => !(await storeOf(target).leases.list()).includes(id),
+        'a lease of the same TTL has expired',
+      );
     };
     await migrate({ onVerified });
-    assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
+    assert.equal((await storeOf(target).kv.get('lock/1'))?.lease, lease.id);
   });
 
   test('a lease that is renewed on the source just before the cut-over is also renewed on the target', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const { id } = await source.leases.grant(600, { keepAlive: false });
-    const secondsAt = async ({ leases }: Client): Promise<number> => (await leases.timeToLive(id)).remainingSeconds;
+    const { id } = await storeOf(source).leases.grant(600, { keepAlive: false });
+    const secondsAt = async (client: Client): Promise<number> =>
+      (await storeOf(client).leases.timeToLive(id)).remainingSeconds;
     const onVerified = async (): Promise<void> => {
       await until(async () => (await secondsAt(target)) < 598, 'the copy of the lease has aged');
-      await source.leases.keepAliveOnce(id);
+      await storeOf(source).leases.keepAliveOnce(id);
     };
     await migrate({ onVerified });
     const [here, there] = [await secondsAt(target), await secondsAt(source)];
@@ -146,27 +154,27 @@ describe('live migration', () => {
 
   test("a migration copies a lock again if the lock's lease is revoked on the target after verification", async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(9);
-    await source.kv.put('lock/1', 'holder', { lease: lease.id });
+    const lease = await storeOf(source).leases.grant(9);
+    await storeOf(source).kv.put('lock/1', 'holder', { lease: lease.id });
     let comparisons = 0;
     const onVerified = async (): Promise<void> => {
       comparisons += 1;
       if (comparisons > 1) return;
-      await target.leases.revoke(lease.id);
-      await until(async () => (await target.leases.list()).includes(lease.id), 'the lease is granted again');
+      await storeOf(target).leases.revoke(lease.id);
+      await until(async () => (await storeOf(target).leases.list()).includes(lease.id), 'the lease is granted again');
     };
     await migrate({ onVerified });
-    assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
+    assert.equal((await storeOf(target).kv.get('lock/1'))?.lease, lease.id);
   });
 
   test('a migration preserves the election leader even if the source omits leases from key listings', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(60);
+    const lease = await storeOf(source).leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
-    for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
+    for (const key of candidates) await storeOf(source).kv.put(key, key, { lease: lease.id });
     // Update the oldest key, as an election leader does when it changes its value. The key is now the last one
     // modified, but the migration must still treat it as the first one created.
-    await source.kv.put('e/3', 'new', { lease: lease.id });
+    await storeOf(source).kv.put('e/3', 'new', { lease: lease.id });
     await migrate();
     const copied = await queue(target, 'e/');
     assert.deepEqual(names(copied), candidates);
@@ -176,33 +184,33 @@ describe('live migration', () => {
 
   test('a resumed migration detects that the order of election candidates has changed', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(60);
-    for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });
+    const lease = await storeOf(source).leases.grant(60);
+    for (const key of ['e/1', 'e/2', 'e/3']) await storeOf(source).kv.put(key, key, { lease: lease.id });
     const stopped = migrate({
       onProgress: ({ phase }) => {
         if (phase === 'verify') throw new Error('the machine went down');
       },
     });
     await assert.rejects(stopped, /the machine went down/);
-    await source.kv.delete('e/1');
-    await source.kv.put('e/1', 'again', { lease: lease.id });
+    await storeOf(source).kv.delete('e/1');
+    await storeOf(source).kv.put('e/1', 'again', { lease: lease.id });
     await migrate();
     assert.deepEqual(names(await queue(target, 'e/')), ['e/2', 'e/3', 'e/1']);
   });
 
   test('a migration deletes nothing from the target if the source is empty', async (t) => {
     const { source, target, migrate } = await pair(t);
-    for (const key of ['a', 'b', 'c']) await target.kv.put(key, 'production');
+    for (const key of ['a', 'b', 'c']) await storeOf(target).kv.put(key, 'production');
     await assert.rejects(migrate({ replaceTarget: true }), /the source is empty, and the target has 3 keys/);
     await assert.rejects(migrate({ replaceTarget: 3 }), /the source is empty/);
     assert.deepEqual(names(await queue(target, '')), ['a', 'b', 'c']);
-    assert.equal((await source.kv.range({ countOnly: true })).count, 0);
+    assert.equal((await storeOf(source).kv.range({ countOnly: true })).count, 0);
   });
 
   test('a migration requires --replace-target=N to delete more keys from the target than the source contains', async (t) => {
     const { source, target, migrate } = await pair(t);
-    await source.kv.put('b', 'of a trial');
-    for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
+    await storeOf(source).kv.put('b', 'of a trial');
+    for (const key of ['a', 'b', 'c', 'd']) await storeOf(target).kv.put(key, 'production');
     const told: TargetReplacement[] = [];
     const onReplace = (replacement: TargetReplacement): void => void told.push(replacement);
     await assert.rejects(
@@ -300,15 +308,19 @@ describe('source and target reconciliation', () => {
 
   test('after a migration, resuming a watch from a source revision fails with a compaction error', async (t) => {
     const { member, source, target, migrate } = await pair(t);
-    for (let n = 0; n < 20; n += 1) await source.kv.put('a', String(n));
-    const { revision: known } = await source.kv.range({ countOnly: true });
+    for (let n = 0; n < 20; n += 1) await storeOf(source).kv.put('a', String(n));
+    const { revision: known } = await storeOf(source).kv.range({ countOnly: true });
     const { targetRevision } = await migrate({ raiseRevision: raiserOf(member) });
     assert.ok(targetRevision > known);
-    const gone = target.watch({ key: 'a', startRevision: known + 1 })[Symbol.asyncIterator]();
+    const gone = storeOf(target)
+      .watch({ key: 'a', startRevision: known + 1 })
+      [Symbol.asyncIterator]();
     await assert.rejects(gone.next(), { etcdName: 'Compacted' });
-    const fresh = target.watch({ key: 'a', startRevision: targetRevision + 1 })[Symbol.asyncIterator]();
+    const fresh = storeOf(target)
+      .watch({ key: 'a', startRevision: targetRevision + 1 })
+      [Symbol.asyncIterator]();
     const next = fresh.next();
-    const { revision } = await target.kv.put('a', 'new');
+    const { revision } = await storeOf(target).kv.put('a', 'new');
     assert.equal(revision, targetRevision + 1);
     const { value } = await next;
     assert.equal(value?.keyValue.modRevision, revision);
@@ -316,7 +328,7 @@ describe('source and target reconciliation', () => {
 });
 
 test('a value too large for the target fails the migration with an error that names the key', async (t) => {
-  const batch = new CopyBatch(await MigrationTarget.open((await pair(t)).target, 2n, async () => {}));
+  const batch = new CopyBatch(await MigrationTarget.open(storeOf((await pair(t)).target), 2n, async () => {}));
   const key = Buffer.from('reports/yearly');
   for (const bytes of [1_800_000, 3_000_000]) {
     const change = { key, operation: op.put(key, Buffer.alloc(bytes)), bytes, revision: 2, isOrdered: false };
@@ -332,8 +344,8 @@ test('a migration preserves job order within a queue group, including jobs added
   const add = async (first: number): Promise<void> => {
     for (const from of [first, first + 90]) {
       const puts = ids.slice(from, from + 90).map((key, at) => op.put(key, String(1_000 - from + at)));
-      await source.kv
-        .txn()
+      await storeOf(source)
+        .kv.txn()
         .do(...puts.toReversed())
         .commit();
     }
@@ -354,15 +366,15 @@ test('a migration preserves job order within a queue group, including jobs added
 test('a migration does not copy messages published to a channel', async (t) => {
   const { source, target, migrate } = await pair(t);
   const cutOver = new AbortController();
-  await source.kv.put('first', '');
+  await storeOf(source).kv.put('first', '');
   const migrating = migrate({ untilSynced: false, cutOver: cutOver.signal });
-  await until(async () => (await target.kv.get('first')) !== undefined);
+  await until(async () => (await storeOf(target).kv.get('first')) !== undefined);
 
   await new ClientStore(source).channel('news').publish('hello');
-  await source.kv.put('news/last', '');
+  await storeOf(source).kv.put('news/last', '');
   cutOver.abort();
   await migrating;
-  for await (const { keyValue } of target.watch({ prefix: 'news', startRevision: 1 })) {
+  for await (const { keyValue } of storeOf(target).watch({ prefix: 'news', startRevision: 1 })) {
     assert.equal(String(keyValue.key), 'news/last');
     break;
   }

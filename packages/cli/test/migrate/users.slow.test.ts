@@ -1,12 +1,15 @@
 /** `quorate migrate --users` copies users and roles, and gives the users new passwords. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { Client, ClientError } from '@quorate/client';
+import { Client } from '@quorate/client';
+import { grpcError } from '@quorate/client/errors';
 import { ETCD_ERRORS, SERVICES } from '@quorate/proto';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';
@@ -70,7 +73,10 @@ test('user and role changes made during a migration are copied at the cut-over',
   const words = ['migrate', '--from', from.address, '--to', to.address, '--users', path.join(dir, 'users')];
   const others = process.listeners('SIGINT');
   const migrated = quorate(words);
-  await until(async () => (await target.kv.get(PROGRESS_MARKER_KEY)) !== undefined, 'the progress marker is written');
+  await until(
+    async () => (await storeOf(target).kv.get(PROGRESS_MARKER_KEY)) !== undefined,
+    'the progress marker is written',
+  );
   await source.auth.deleteUser('anna');
   await source.auth.deleteRole('gone');
   await source.auth.revokeRole('ben', 'app');
@@ -94,7 +100,7 @@ test('no users are copied to a target that fails validation', async (t) => {
   t.after(() => rmSync(dir, { recursive: true }));
   const [from, to] = [await runEtcd(t), await otherCluster(t)];
   await call(from, SERVICES['etcdserverpb.Auth'].UserAdd, { name: 'anna', options: { noPassword: true } });
-  await to.target.kv.put('a', '1');
+  await storeOf(to.target).kv.put('a', '1');
   const { code, err } = await quorate([
     'migrate',
     '--from',
@@ -118,7 +124,7 @@ test('copying users from etcd 3.4 detects passwordless users by attempting to lo
   assert.equal(await isAuthEnabled(source), false);
   t.mock.method(source, 'call', (_method: unknown, { name }: { name: string }) => {
     const { grpcCode, text } = ETCD_ERRORS[name === 'anna' ? 'NoPasswordUser' : 'AuthFailed'];
-    return Promise.reject(new ClientError(grpcCode, 'rejected', text));
+    return Promise.reject(grpcError(grpcCode, 'rejected', text));
   });
   assert.equal(await isAuthEnabled(source), true);
   await copyUsers(source, target, assert.fail);
@@ -134,7 +140,7 @@ test('the keys of a source with authentication are copied only to a target with 
 
   const refused = await quorate(words);
   assert.match(refused.err, /nothing was copied: .*`quorate auth enable`/u);
-  const { count, revision } = await target.kv.range({ prefix: '' });
+  const { count, revision } = await storeOf(target).kv.range({ prefix: '' });
   assert.deepEqual([refused.code, count, revision], [1, 0, 1]);
 
   await target.auth.addUser('root', PASSWORD);

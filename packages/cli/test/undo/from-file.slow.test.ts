@@ -1,4 +1,5 @@
 /** Tests `quorate undo --from` at a server, at a shared directory and at etcd. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,7 +7,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { ClientError, type ClientStore, connect } from '@quorate/client';
+import { type ClientStore, connect } from '@quorate/client';
+import { grpcError } from '@quorate/client/errors';
 import { ETCD_ERRORS, SERVICES } from '@quorate/proto';
 import { open, restore } from '@quorate/replica';
 import { EtcdServers, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
@@ -217,7 +219,7 @@ test('a write to a full etcd has an unknown outcome, and a lock fails', { skip: 
 test("a full etcd gets etcd's remedy, and an undo from a file allows a compaction", async (t) => {
   const { store, undo } = await atQuorate(t);
   const { grpcCode, text } = ETCD_ERRORS.NoSpace;
-  const full = () => Promise.reject(new ClientError(grpcCode, 'unknown', text));
+  const full = () => Promise.reject(grpcError(grpcCode, 'unknown', text));
   const commit = t.mock.method(Object.getPrototypeOf(store.txn()), 'commit', full);
   // The first transaction only checks the permissions.
   commit.mock.mockImplementationOnce(() => Promise.resolve());

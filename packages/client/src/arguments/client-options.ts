@@ -1,8 +1,9 @@
 /** The options of a client, their defaults and their limits. */
+
 import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { invalidRequest } from '../common/errors.js';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import type { Password, PasswordSource } from '../common/password.js';
-import { checks, optionsOf } from './checks.js';
 import { originsOf } from './endpoints.js';
 import { TLS_CHECKS, type TlsConnectOptions, type TlsOptions, tlsConnectOptionsOf } from './tls-options.js';
 
@@ -74,16 +75,14 @@ const checkCredentials: Check<PasswordSource> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
   if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password)) {
-    throw invalidRequest(
-      'auth must be { user, password }, where user is a string and password is a string or a function',
-    );
+    throw invalid('auth must be { user, password }, where user is a string and password is a string or a function');
   }
   return { user, password };
 };
 
 export const CLIENT_OPTION_CHECKS: OptionChecks<ClientOptions<Password>> = {
   endpoints: (_, value) => originsOf(value),
-  tls: (name, value) => optionsOf(name, value, TLS_CHECKS),
+  tls: (name, value) => checks.optionsOf(name, value, TLS_CHECKS),
   auth: checkCredentials,
   callTimeoutMs: checkSetting,
   connectTimeoutMs: checkSetting,
@@ -105,10 +104,10 @@ export interface ClientConfig {
 }
 
 export function configOf(options: unknown): ClientConfig {
-  const { endpoints, tls, auth, ...settings } = optionsOf('Client', options, CLIENT_OPTION_CHECKS);
+  const { endpoints, tls, auth, ...settings } = checks.optionsOf('Client', options, CLIENT_OPTION_CHECKS);
   const plain = endpoints?.find((origin) => origin.startsWith('http:'));
   if (tls !== undefined && plain !== undefined) {
-    throw invalidRequest(`the option "tls" would have no effect on ${plain}: write ${plain.replace('http', 'https')}`);
+    throw invalid(`the option "tls" would have no effect on ${plain}: write ${plain.replace('http', 'https')}`);
   }
 
   const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));

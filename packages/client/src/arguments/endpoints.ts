@@ -1,6 +1,6 @@
 /** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379` or `unix:/run/quorate.sock`. */
 import { describeType } from '@quorate/api/arguments';
-import { invalidRequest } from '../common/errors.js';
+import { invalid } from '@quorate/api/common';
 
 const ENDPOINTS_MAX = 64;
 
@@ -14,12 +14,10 @@ const LOCAL_ENDPOINT = /^unix:(?:\/\/|(?!\/\/|\d+\/?$))(.+)$/s;
 
 export function originsOf(endpoints: unknown): readonly string[] {
   if (!Array.isArray(endpoints)) {
-    throw invalidRequest(
-      `endpoints is ${describeType(endpoints)}; expected a list of host:port, such as ['127.0.0.1:2379']`,
-    );
+    throw invalid(`endpoints is ${describeType(endpoints)}; expected a list of host:port, such as ['127.0.0.1:2379']`);
   }
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
-    throw invalidRequest(`expected 1 to ${ENDPOINTS_MAX} endpoints, got ${endpoints.length}`);
+    throw invalid(`expected 1 to ${ENDPOINTS_MAX} endpoints, got ${endpoints.length}`);
   }
   return [...new Set(Array.from(endpoints, (endpoint, index) => originOf(`endpoints[${index}]`, endpoint)))];
 }
@@ -30,7 +28,7 @@ export function originOf(name: string, endpoint: unknown): string {
   const port = Number(address?.split(':').at(-1));
   if (address === undefined || port < 1 || port > 65_535) {
     // The message omits the address, because other databases take a password there.
-    throw invalidRequest(`${name} is invalid; expected [http://]host:port or unix:PATH, and any login in \`auth\``);
+    throw invalid(`${name} is invalid; expected [http://]host:port or unix:PATH, and any login in \`auth\``);
   }
   return `${scheme}://${address}`;
 }

@@ -1,10 +1,10 @@
-/** The options that every call of the client has. */
+/** The options that every call of a Client has, and the check of a member's id. */
 import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { invalidRequest } from '../common/errors.js';
-import { checks } from './checks.js';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { originOf } from './endpoints.js';
 
-export interface CallOptions {
+export interface ClientCallOptions {
   /**
    * Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`. For a stream, the default limits
    * only the time to open it.
@@ -17,6 +17,11 @@ export interface CallOptions {
   /** Sends the call to this endpoint only, such as `127.0.0.1:2379`. Default: any endpoint. */
   readonly endpoint?: string | undefined;
 }
+
+export const memberId: Check<bigint> = checks.kind(
+  'a 64-bit bigint, such as 5n',
+  (value) => typeof value === 'bigint' && BigInt.asUintN(64, value) === value,
+);
 
 const METADATA_NAME = /^[\w.-]+$/;
 const METADATA_VALUE = /^[\x20-\x7e]*$/;
@@ -33,7 +38,7 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
     }
     // Error messages omit the value, which may be a password.
     if (!METADATA_VALUE.test(checks.text(`${name}.${header}`, content))) {
-      throw invalidRequest(`${name}.${header} must contain only printable ASCII characters`);
+      throw invalid(`${name}.${header} must contain only printable ASCII characters`);
     }
   }
   return Object.fromEntries(entries) as Record<string, string>;
@@ -48,7 +53,7 @@ const milliseconds: Check<number> = (name, value) => {
 };
 
 /** Validators for the options common to all calls. */
-export const CALL_CHECKS: OptionChecks<CallOptions> = {
+export const CALL_CHECKS: OptionChecks<ClientCallOptions> = {
   deadlineMs: milliseconds,
   signal: checks.signal,
   metadata,

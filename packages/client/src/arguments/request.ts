@@ -4,10 +4,9 @@
  */
 
 import type { Check } from '@quorate/api/arguments';
-import { messageOf } from '@quorate/api/common';
+import { checks } from '@quorate/api/arguments';
+import { invalid, messageOf } from '@quorate/api/common';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
-import { invalidRequest } from '../common/errors.js';
-import { checks } from './checks.js';
 
 interface Field {
   readonly type: string;
@@ -75,13 +74,13 @@ function listCheckOf(check: FieldCheck): FieldCheck {
 }
 
 /**
- * Throws a ClientError that names the invalid field. `message` is the full type name; types outside etcd's API are not
+ * Throws a StoreError that names the invalid field. `message` is the full type name; types outside etcd's API are not
  * checked.
  */
 export function checkMessage(name: string, given: unknown, message: string, depth: number = 0): void {
   const fields = fieldsOf(message);
   if (fields === undefined) return;
-  if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH} levels`);
+  if (depth > MAX_DEPTH) throw invalid(`${name}: messages are nested deeper than ${MAX_DEPTH} levels`);
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     throw checks.invalidValue(name, given, `a single ${message}`);
   }
@@ -108,7 +107,7 @@ export function checkAndCopyMessage<Message>(name: string, given: unknown, codec
   try {
     return codec.decode(codec.encode(given as Parameters<typeof codec.encode>[0]));
   } catch (error) {
-    throw invalidRequest(`${name}: ${messageOf(error)}`, error);
+    throw invalid(`${name}: ${messageOf(error)}`, error);
   }
 }
 
@@ -120,6 +119,6 @@ export function checkMethod(apiName: string, given: unknown, ...kinds: readonly 
     throw checks.invalidValue('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
   }
   if (kind !== undefined && !kinds.includes(kind)) {
-    throw invalidRequest(`${path} is a ${kind} method; ${apiName} accepts only ${kinds.join(' or ')} methods`);
+    throw invalid(`${path} is a ${kind} method; ${apiName} accepts only ${kinds.join(' or ')} methods`);
   }
 }

@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { describeValue, type OptionChecks } from '@quorate/api/arguments';
-import { messageOf, unreadableFileError } from '@quorate/api/common';
+import { checks, describeValue, type OptionChecks } from '@quorate/api/arguments';
+import { invalid, messageOf, unreadableFileError } from '@quorate/api/common';
 import {
   checkKeyPair,
   describeExpiry,
@@ -17,8 +17,6 @@ import {
   type Validity,
   validityOf,
 } from '@quorate/api/tls-files';
-import { invalidRequest } from '../common/errors.js';
-import { checks } from './checks.js';
 
 /** The node:tls options for certificates and ciphers. */
 type Trust =
@@ -113,7 +111,7 @@ export interface TlsConnectOptions extends ConnectionOptions {
 export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
-    throw invalidRequest('tls.crl requires Node.js: Bun and Deno would accept a revoked certificate');
+    throw invalid('tls.crl requires Node.js: Bun and Deno would accept a revoked certificate');
   }
 
   const context = new ReloadingSecureContext(material, { ca: caFile, cert: certFile, key: keyFile });
@@ -159,7 +157,7 @@ class ReloadingSecureContext {
       this.#contents = this.#read();
       this.#context = this.#createContext(this.#contents);
     } catch (error) {
-      throw invalidRequest(`tls: ${messageOf(error)}`, error);
+      throw invalid(`tls: ${messageOf(error)}`, error);
     }
   }
 

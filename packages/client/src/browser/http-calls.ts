@@ -15,7 +15,7 @@ import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { explainDenial } from '../common/denials.js';
-import { ClientError, clientError, isTransient, tooLargeErrorOf } from '../common/errors.js';
+import { clientError, grpcError, isGrpcError, isTransient, tooLargeErrorOf } from '../common/errors.js';
 import { type Password, passwordOf } from '../common/password.js';
 
 export interface HttpOptions<Secret = string> {
@@ -144,7 +144,7 @@ export class HttpCalls {
         rest = lines.pop() ?? '';
         for (const line of lines) if (line !== '') yield decodeResponse(method.response, line, response.url);
       }
-      throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
+      throw grpcError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
     } catch (error) {
       this.#failOver(exchange, error);
       throw error;
@@ -156,7 +156,7 @@ export class HttpCalls {
    * token.
    */
   discardInvalidToken(error: unknown): boolean {
-    if (this.#options.auth === undefined || !(error instanceof ClientError) || !needsNewToken(error.refusal)) {
+    if (this.#options.auth === undefined || !isGrpcError(error) || !needsNewToken(error.refusal)) {
       return false;
     }
     // Many calls may fail with the same stale token. If a login is already in progress, do not start another one.
@@ -170,7 +170,7 @@ export class HttpCalls {
    */
   #failOver({ endpointIndex: position, signal }: HttpCall, error: unknown): void {
     if (signal.aborted || position !== this.#currentIndex || !(error instanceof StoreError)) return;
-    if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isTransient(error))) {
+    if (error.code === 'timeout' || error.code === 'busy' || (isGrpcError(error) && isTransient(error))) {
       this.#currentIndex = (position + 1) % this.#options.endpoints.length;
     }
   }
@@ -197,7 +197,7 @@ export class HttpCalls {
         }
 
         failures += 1;
-        const mayRepeat = error instanceof ClientError && error.outcome === 'rejected' && error.kind === 'unavailable';
+        const mayRepeat = isGrpcError(error) && error.outcome === 'rejected' && error.kind === 'unavailable';
         if (!mayRepeat || exchange.signal.aborted) throw error;
         if (failures % endpoints.length === 0) {
           if (error.refusal !== 'RateLimited' || systemClock.nowMs() + RATE_LIMIT_MS >= exchange.endMs) throw error;
@@ -212,7 +212,7 @@ export class HttpCalls {
 
   async #post(endpoint: string, { method, body, isReadOnly, signal }: HttpCall, token?: string): Promise<Response> {
     if (this.#closing.signal.aborted) {
-      throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the store was closed');
+      throw grpcError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the store was closed');
     }
     const headers = token === undefined ? {} : { authorization: token };
     const sent = fetch(`${endpoint}${method.httpPaths[0]}`, { method: 'POST', body, signal, headers });
@@ -237,7 +237,7 @@ export class HttpCalls {
       .then(
         ({ token }) => token,
         (error: unknown) => {
-          if (error instanceof ClientError && error.refusal === 'AuthNotEnabled') return undefined;
+          if (isGrpcError(error) && error.refusal === 'AuthNotEnabled') return undefined;
           throw error;
         },
       )
@@ -271,7 +271,7 @@ function decodeResponse<Response>(codec: Codec<Response>, line: string, endpoint
   const parsed = parseResponse(line);
   if (parsed.error !== undefined) {
     const { grpcCode, message, refusal } = failureOf(parsed) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
-    throw new ClientError(grpcCode, 'rejected', message, { endpoint, refusal });
+    throw grpcError(grpcCode, 'rejected', message, { endpoint, refusal });
   }
   return codec.fromJson(parsed.result ?? parsed);
 }
@@ -283,7 +283,7 @@ function failureOf(parsed: GatewayResponse): ErrorStatus | undefined {
   return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message, refusal } : undefined;
 }
 
-/** Turns a failure of fetch(), or of reading its response, into a ClientError. */
+/** Turns a failure of fetch(), or of reading its response, into a StoreError. */
 async function wrapNetworkError<Result>(work: Promise<Result>, isReadOnly: boolean, endpoint: string): Promise<Result> {
   try {
     return await work;

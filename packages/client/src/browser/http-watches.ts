@@ -14,7 +14,7 @@
 import { StoreError, systemClock } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
 import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
-import { ClientError, isTransient } from '../common/errors.js';
+import { isGrpcError, isTransient } from '../common/errors.js';
 import { StartingWatches } from '../common/starting-watches.js';
 import { cancellationOf } from '../common/watch-messages.js';
 import type { HttpCalls } from './http-calls.js';
@@ -177,7 +177,7 @@ export class HttpWatches {
           () => false,
           (error: unknown) =>
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
-            (error instanceof ClientError && isTransient(error)),
+            (isGrpcError(error) && isTransient(error)),
         );
 
     // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read
@@ -270,9 +270,7 @@ export class HttpWatches {
     // A rate limit fails a new watch, but must not end one that only moves to another stream.
     if (error.code === 'busy' && this.#established.has(subscriber)) return true;
     return (
-      error.code === 'timeout' ||
-      (error instanceof ClientError && isTransient(error)) ||
-      this.calls.discardInvalidToken(error)
+      error.code === 'timeout' || (isGrpcError(error) && isTransient(error)) || this.calls.discardInvalidToken(error)
     );
   }
 }

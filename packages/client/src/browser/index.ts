@@ -4,18 +4,18 @@
  */
 
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
 import { SERVICES } from '@quorate/proto';
-import { ignoreDenialOfEtcd, invalidRequest } from '../common/errors.js';
+import { ignoreDenialOfEtcd } from '../common/errors.js';
 import type { Password } from '../common/password.js';
 import { leaseCallsOf, WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
 import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
-export type { KeptStore, KeptTasks, Store as AnyStore } from '@quorate/api';
+export type { KeptStore, KeptTasks } from '@quorate/api';
 export { JobError, keepStore, op, StoreError, when } from '@quorate/api';
-export * from '@quorate/api/result-types';
-export { ClientError } from '../common/errors.js';
+export * from '@quorate/api/store-types';
 export type { HttpOptions } from './http-calls.js';
 
 /** A Store for browsers that talks to the cluster over HTTP. */
@@ -77,11 +77,11 @@ export async function connect(
   const options = others ? { ...others, ...first } : first;
 
   const { endpoints } = options as HttpOptions;
-  if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect() requires an address');
+  if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalid('connect() requires an address');
   const addresses = endpoints.map((one: string) => {
     const address = one.trim().replace(/\/$/, '');
     // fetch() would refuse the address, and repeat its password in the error.
-    if (/^(?:\w+:\/\/)?[^/]*@/.test(address)) throw invalidRequest('an address cannot have a login: pass it in `auth`');
+    if (/^(?:\w+:\/\/)?[^/]*@/.test(address)) throw invalid('an address cannot have a login: pass it in `auth`');
     return address === '' || address.includes('://') ? address : `http://${address}`;
   });
 

@@ -6,7 +6,7 @@
  */
 
 import { type DeduplicatedWrite, RequestIdIssuer, systemClock } from '@quorate/api';
-import { messageOf, onProgressOf, tagAsDeduplicated } from '@quorate/api/common';
+import { invalid, messageOf, onProgressOf, tagAsDeduplicated } from '@quorate/api/common';
 import {
   decideRetry,
   mayAbandonMember,
@@ -18,9 +18,10 @@ import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusRespons
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
-import type { CallOptions } from '../arguments/options.js';
+import type { ClientCallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
-import { type CallFailure, type ClientError, ignoreDenialOfEtcd, invalidRequest } from '../common/errors.js';
+import type { GrpcError } from '../common/errors.js';
+import { type CallFailure, ignoreDenialOfEtcd } from '../common/errors.js';
 import { StartingWatches } from '../common/starting-watches.js';
 import { WatchedRanges } from '../common/watched-ranges.js';
 import { Backoff } from '../transport/backoff.js';
@@ -48,15 +49,15 @@ import { WriteRouter } from './write-router.js';
  */
 const TOKEN_RENEWALS_MAX = 3;
 
-const NO_OPTIONS: CallOptions = {};
+const NO_OPTIONS: ClientCallOptions = {};
 const { Authenticate: AUTHENTICATE } = SERVICES['etcdserverpb.Auth'];
 const { Status: STATUS } = SERVICES['etcdserverpb.Maintenance'];
 
-interface UnaryOptions extends CallOptions {
+interface UnaryOptions extends ClientCallOptions {
   readonly isRepeatedByCaller?: boolean;
 }
 
-interface StreamOptions extends CallOptions {
+interface StreamOptions extends ClientCallOptions {
   /** Called when the member is unresponsive. Set it to abandon the stream only if the caller will reopen the stream. */
   readonly onUnresponsive?: OnUnresponsive | undefined;
   /** Whether the member is checked every second, even while the stream is quiet. */
@@ -276,7 +277,7 @@ export class Calls {
   /** Makes one attempt to open a stream on a dedicated connection, where it cannot queue behind other calls' data. */
   async dedicatedStream<Request, Response>(
     method: Method<Request, Response>,
-    options: Pick<CallOptions, 'metadata' | 'signal'>,
+    options: Pick<ClientCallOptions, 'metadata' | 'signal'>,
   ): Promise<ClientStream<Request, Response>> {
     const connection = await this.#endpoints.openDedicated();
     try {
@@ -301,7 +302,7 @@ export class Calls {
    * Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a
    * new token.
    */
-  discardInvalidToken({ refusal }: ClientError): boolean {
+  discardInvalidToken({ refusal }: GrpcError): boolean {
     return this.#tokens.discardIfInvalid(refusal);
   }
 
@@ -322,7 +323,7 @@ export class Calls {
    * Asks whether the cluster deduplicates retried writes. Concurrent callers share one request. `metadata` may hold
    * credentials.
    */
-  detectFeatures(metadata?: CallOptions['metadata']): Promise<void> {
+  detectFeatures(metadata?: ClientCallOptions['metadata']): Promise<void> {
     this.hasAskedForFeatures = true;
     this.#featureDetection ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
       .catch(ignoreDenialOfEtcd)
@@ -376,7 +377,7 @@ export class Calls {
     return { isRepeatable, isRepeatedByCaller, write, expectsVoter };
   }
 
-  #failoverHandlerOf(facts: RetryContext, requestBytes: number, { metadata }: CallOptions): OnUnresponsive {
+  #failoverHandlerOf(facts: RetryContext, requestBytes: number, { metadata }: ClientCallOptions): OnUnresponsive {
     let hasMoved = false;
     const move = (attempt: GrpcCall): void => {
       // Fail a large request over only once. On a very slow link, every upload would look like an unresponsive member,
@@ -399,7 +400,7 @@ export class Calls {
     };
   }
 
-  #expectsVoter({ endpoint }: Pick<CallOptions, 'endpoint'>): boolean {
+  #expectsVoter({ endpoint }: Pick<ClientCallOptions, 'endpoint'>): boolean {
     return endpoint === undefined && (this.#hasSeveralEndpoints || this.hasReachedVoter);
   }
 
@@ -444,7 +445,7 @@ export class Calls {
   }
 
   /** Resolves when the call may make its next attempt. Throws the call's error if the call must not be retried. */
-  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: RetryContext): Promise<void> {
+  #prepareRetry(call: PendingCall, options: ClientCallOptions, error: unknown, facts: RetryContext): Promise<void> {
     if (!(error instanceof UnaryAttemptFailure)) throw error;
     const { connection } = error;
     const message = (connection === undefined && this.outageReason?.()) || error.failure.message;
@@ -483,12 +484,12 @@ export class Calls {
   }
 
   /** Returns an open connection, or undefined if the call must first wait for a connection or an auth token. */
-  #readyConnection({ endpoint }: CallOptions): Connection | undefined {
+  #readyConnection({ endpoint }: ClientCallOptions): Connection | undefined {
     return this.#tokens.isUsable ? this.#endpoints.ready(endpoint) : undefined;
   }
 
   /** Waits for a connection and a token. */
-  async #connect(call: PendingCall, options: CallOptions): Promise<Connection> {
+  async #connect(call: PendingCall, options: ClientCallOptions): Promise<Connection> {
     const { endpoint } = options;
     const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
     const connection = await call.waitFor(opening).catch((error: unknown) => {
@@ -615,6 +616,6 @@ function encode<Request>(method: Method<Request, unknown>, request: MessageInit<
   try {
     return frameOf(method.request, request);
   } catch (error) {
-    throw invalidRequest(messageOf(error), error);
+    throw invalid(messageOf(error), error);
   }
 }

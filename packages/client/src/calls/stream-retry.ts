@@ -2,8 +2,9 @@
  * Retries opening a stream. A stream reports a server error only when it is read, so Calls cannot retry it like a unary
  * call.
  */
-import type { CallOptions } from '../arguments/options.js';
-import { ClientError } from '../common/errors.js';
+import type { ClientCallOptions } from '../arguments/options.js';
+import type { GrpcError } from '../common/errors.js';
+import { isGrpcError } from '../common/errors.js';
 import { Cancellation } from '../transport/cancellation.js';
 import type { Calls } from './calls.js';
 
@@ -12,8 +13,8 @@ import type { Calls } from './calls.js';
  */
 export async function retryStreamOpen<Result>(
   calls: Calls,
-  options: CallOptions,
-  isRetryable: (error: ClientError) => boolean,
+  options: ClientCallOptions,
+  isRetryable: (error: GrpcError) => boolean,
   attempt: (leftMs: number) => Promise<Result>,
 ): Promise<Result> {
   const endMs = performance.now() + (options.deadlineMs ?? calls.settings.callTimeoutMs);
@@ -24,7 +25,7 @@ export async function retryStreamOpen<Result>(
     try {
       return await attempt(endMs - performance.now());
     } catch (error) {
-      if (!(error instanceof ClientError) || !(isRetryable(error) || calls.discardInvalidToken(error))) throw error;
+      if (!isGrpcError(error) || !(isRetryable(error) || calls.discardInvalidToken(error))) throw error;
 
       const pauseMs = backoff.nextMs(false);
       if (pauseMs >= endMs - performance.now()) throw error;

@@ -1,7 +1,10 @@
 /** A streaming call as an async iterable, with a bounded receive buffer and backpressure on the server. */
+
+import { StoreError } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
 import { type Codec, GRPC_CODES, type MessageInit } from '@quorate/proto';
 import { checkMessage } from '../arguments/request.js';
-import { type CallFailure, ClientError, invalidRequest } from '../common/errors.js';
+import { type CallFailure } from '../common/errors.js';
 import { cancelMessageOf } from '../transport/cancellation.js';
 import type { Connection } from '../transport/connection.js';
 import { frameOf } from '../transport/framing.js';
@@ -24,7 +27,7 @@ export interface StreamDependencies<Request, Response> {
 
 /**
  * A streaming call. Iterate it to read the server's messages. The iteration ends when the server ends the call, and
- * throws a ClientError if the call fails. Leaving a `for await` loop early cancels the call.
+ * throws a StoreError if the call fails. Leaving a `for await` loop early cancels the call.
  */
 export class ClientStream<Request, Response> implements AsyncIterableIterator<Response> {
   /** The endpoint of the member that serves this stream. */
@@ -66,9 +69,9 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
       checkMessage('request', request, this.#deps.request.name);
       frame = frameOf(this.#deps.request, request);
     } catch (error) {
-      return Promise.reject(error instanceof ClientError ? error : invalidRequest(String(error), error));
+      return Promise.reject(error instanceof StoreError ? error : invalid(String(error), error));
     }
-    if (this.#isHalfClosed) return Promise.reject(invalidRequest('cannot call send() after end()'));
+    if (this.#isHalfClosed) return Promise.reject(invalid('cannot call send() after end()'));
     if (this.#call.send(frame)) return Promise.resolve();
     return new Promise((resolve) => {
       this.#drainWaiters.push(resolve);

@@ -3,7 +3,8 @@
 import type { KeyRange, WatchSettings } from '@quorate/api';
 import { withDetail } from '@quorate/api/common';
 import { ETCD_ERRORS, type ResponseHeader, SERVICES, type WatchResponse } from '@quorate/proto';
-import { ClientError } from './errors.js';
+import type { GrpcError } from './errors.js';
+import { grpcError } from './errors.js';
 import type { Wire } from './wire-backend.js';
 
 export class ClusterGuard {
@@ -18,7 +19,7 @@ export class ClusterGuard {
   }
 
   /** Returns the watch's error if the response comes from another cluster than the first did. */
-  errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
+  errorOf({ header }: WatchResponse, endpoint?: string): GrpcError | undefined {
     if (header === undefined || header.clusterId === 0n) return undefined;
     this.#latest ??= header;
     if (header.clusterId !== this.#latest.clusterId) return clusterMismatchError(endpoint);
@@ -29,7 +30,7 @@ export class ClusterGuard {
   /**
    * Checks the data directories in a `created` response, because a restored or refilled store may keep its cluster id.
    */
-  checkDirectories({ instances }: WatchResponse, { onDoubt }: WatchSettings): ClientError | undefined {
+  checkDirectories({ instances }: WatchResponse, { onDoubt }: WatchSettings): GrpcError | undefined {
     const known = this.#directoryIds;
     this.#directoryIds = instances;
     if (instances.some((one) => known.includes(one))) onDoubt?.(false);
@@ -48,7 +49,7 @@ export class ClusterGuard {
     calls: Pick<Wire, 'call'>,
     { key }: KeyRange,
     signal: AbortSignal,
-  ): Promise<ClientError | 'unknown' | undefined> {
+  ): Promise<GrpcError | 'unknown' | undefined> {
     const seen = this.#latest?.revision ?? 0;
     if ((header?.revision ?? seen) >= seen) return undefined;
     const read = await calls
@@ -59,8 +60,8 @@ export class ClusterGuard {
   }
 }
 
-function clusterMismatchError(endpoint: string | undefined): ClientError {
+function clusterMismatchError(endpoint: string | undefined): GrpcError {
   const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
   const advice = 'the cluster was restored or has lost its data, so read the keys again, and watch from that revision';
-  return withDetail(new ClientError(grpcCode, 'rejected', text, { endpoint }), advice) as ClientError;
+  return withDetail(grpcError(grpcCode, 'rejected', text, { endpoint }), advice) as GrpcError;
 }

@@ -4,14 +4,14 @@
  */
 import { textOf } from '@quorate/api/arguments';
 import { type TxnKeyRange, txnKeyRanges } from '@quorate/proto/txn-parts';
-import { ClientError } from './errors.js';
+import { isGrpcError } from './errors.js';
 
 const KEYS_MAX = 5;
 const KEY_BYTES_MAX = 100;
 
 /** Returns `error`, with a longer message if it is "permission denied". `request` is any message of etcd's API. */
 export function explainDenial(error: unknown, user: string | undefined, request: object): unknown {
-  if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied') return error;
+  if (!isGrpcError(error) || error.refusal !== 'PermissionDenied') return error;
   const keys = [...new Set([request, ...txnKeyRanges(request)].flatMap(keysOf))];
   const facts = [...(user === undefined ? [] : [`user ${JSON.stringify(user)}`]), ...mostDistinct(keys)];
   if (keys.length > KEYS_MAX) facts.push(`and ${keys.length - KEYS_MAX} more`);

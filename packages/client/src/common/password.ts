@@ -1,7 +1,6 @@
 /** The password of a client, for Node.js and for browsers. */
 import { bounded, type CallOptions, systemClock } from '@quorate/api';
-import { messageOf } from '@quorate/api/common';
-import { invalidRequest } from './errors.js';
+import { invalid, messageOf } from '@quorate/api/common';
 
 /** A password, or a function that returns the current one. */
 export type Password = string | (() => string | Promise<string>);
@@ -16,10 +15,10 @@ export async function passwordOf({ password }: PasswordSource, limits: CallOptio
   if (typeof password !== 'function') return password;
   const result: unknown = await bounded(systemClock, limits, 'rejected', async () => await password()).catch(
     (error: unknown) => {
-      throw invalidRequest(`auth.password() failed: ${messageOf(error)}`, error);
+      throw invalid(`auth.password() failed: ${messageOf(error)}`, error);
     },
   );
   // The message omits the value, which may contain a password.
-  if (typeof result !== 'string') throw invalidRequest(`auth.password() must return a string, not ${typeof result}`);
+  if (typeof result !== 'string') throw invalid(`auth.password() must return a string, not ${typeof result}`);
   return result;
 }

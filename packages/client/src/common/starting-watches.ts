@@ -5,7 +5,7 @@
 import { type CallOptions, type KeyRange, onAbort, systemClock, type WatchSettings } from '@quorate/api';
 import { bounded, shareDeadline } from '@quorate/api/common';
 import { type AnyMethod, GRPC_CODES } from '@quorate/proto';
-import { ClientError } from './errors.js';
+import { grpcError } from './errors.js';
 import { WatchedRanges } from './watched-ranges.js';
 
 export class StartingWatches {
@@ -43,7 +43,7 @@ export class StartingWatches {
       // The call itself reports an aborted signal.
       if (signal?.aborted === true) return options;
       const message = `no response within ${deadlineMs} ms: the write was not sent, because its key's watch has not begun`;
-      throw new ClientError(GRPC_CODES.DEADLINE_EXCEEDED, 'rejected', message);
+      throw grpcError(GRPC_CODES.DEADLINE_EXCEEDED, 'rejected', message);
     }
     return { ...options, ...left() };
   }

@@ -9,7 +9,8 @@ import {
 } from '@quorate/proto';
 import { refusalOf, statusOfCancellation } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
-import { ClientError } from './errors.js';
+import type { GrpcError } from './errors.js';
+import { grpcError } from './errors.js';
 import { keyValueOf } from './results.js';
 
 export function createRequestOf(
@@ -41,13 +42,13 @@ export function eventsOf(events: readonly WireEvent[]): readonly WatchEvent[] {
 export function cancellationOf(
   { compactRevision, cancelReason, refusal }: WatchResponse,
   endpoint?: string,
-): ClientError {
+): GrpcError {
   if (compactRevision > 0) {
     const message = 'etcdserver: mvcc: required revision has been compacted';
-    return new ClientError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { endpoint, compactRevision });
+    return grpcError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { endpoint, compactRevision });
   }
   const status = statusOfCancellation(cancelReason, refusal);
   const code = refusalOf(status);
   const outcome = REFUSALS[code].retry === 'never' ? 'invalid' : 'rejected';
-  return new ClientError(status.grpcCode, outcome, status.message, { endpoint, refusal: code });
+  return grpcError(status.grpcCode, outcome, status.message, { endpoint, refusal: code });
 }

@@ -5,10 +5,11 @@
  * usual block then has about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate
  * server cache such blocks.
  */
+
+import { invalid } from '@quorate/api/common';
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
 import { REQUEST_ID_ENCODING } from '@quorate/proto/request-ids';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
-import { invalidRequest } from '../common/errors.js';
 
 /** A call's metadata, with names in lower case. */
 export type Metadata = ReadonlyMap<string, string>;
@@ -39,13 +40,13 @@ const LITERAL_ADDED = 0x40;
 const LITERAL = 0x00;
 const TABLE_SIZE_ZERO = 0x20;
 
-/** Drops the reserved keys from a call's metadata. Throws a ClientError if the metadata is too large. */
+/** Drops the reserved keys from a call's metadata. Throws a StoreError if the metadata is too large. */
 export function metadataOf(given: Readonly<Record<string, string>> | undefined): Metadata | undefined {
   if (given === undefined) return undefined;
   const entries = Object.entries(given).map(([name, value]) => [name.toLowerCase(), value] as const);
   const bytes = entries.reduce((sum, [name, value]) => sum + name.length + value.length + ENTRY_OVERHEAD_BYTES, 0);
   if (bytes > METADATA_BYTES_MAX) {
-    throw invalidRequest(`metadata has ${bytes} bytes, which exceeds the limit of ${METADATA_BYTES_MAX}`);
+    throw invalid(`metadata has ${bytes} bytes, which exceeds the limit of ${METADATA_BYTES_MAX}`);
   }
   return new Map(entries.filter(([name]) => !RESERVED.test(name)));
 }

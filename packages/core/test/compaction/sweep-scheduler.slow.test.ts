@@ -2,11 +2,12 @@
  * Tests that neither readers nor the sweep fill a member's quota, and that the member aborts readers that hold too
  * much.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { QuorateError } from '@quorate/replica';
-import { backupOf, CheckedStoreReader } from '@quorate/replica/internal';
-import { putOf, type RangeWalk } from '@quorate/store';
+import { StoreError } from '@quorate/replica';
+import { backupOf } from '@quorate/replica/internal';
+import { AbortedRead, putOf, type RangeWalk } from '@quorate/store';
 import { ALL, del, put, txn } from '@quorate/testkit/common/store';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
@@ -48,7 +49,7 @@ test('the oldest stalled backup is aborted when backups pin too much memory', ()
     backup.next();
     return backup;
   });
-  assert.throws(() => backups[0]?.next(), new QuorateError('busy', 'rejected', 'the snapshot was read too slowly'));
+  assert.throws(() => backups[0]?.next(), new StoreError('busy', 'rejected', 'the snapshot was read too slowly'));
   while (backups[6]?.next() !== undefined);
 });
 
@@ -183,11 +184,11 @@ test('the memory that readers can pin is limited even when the quota is disabled
   assert.ok(heapBytes <= 150 * KiB, `${heapBytes} bytes of heap`);
 });
 
-test('an aborted incremental range read fails with a `busy` error', () => {
+test('an aborted incremental range read throws, and does not count as done', () => {
   const { store } = new VirtualCluster(1).theLeader;
-  const slices = new CheckedStoreReader(() => store).rangeInSlices(ALL);
+  const slices = store.rangeInSlices(ALL);
   assert.ok(!('kind' in slices));
   store.readers.abortAll();
-  assert.throws(() => slices.next(), { name: 'QuorateError', code: 'busy' });
+  assert.throws(() => slices.next(), AbortedRead);
   assert.equal(slices.isDone, false);
 });

@@ -52,7 +52,7 @@ describe('makeFolder()', () => {
     for (const folder of ['/proc/nothing', '/proc/nothing/below', '/proc/self/nothing/../..']) {
       const message = /mkdir '\/proc\/(?:self\/)?nothing'/;
       await assert.rejects(makeFolder(folder), { code: 'ENOENT', message });
-      await assert.rejects(open({ dir: folder }), { name: 'QuorateError', code: 'data-folder', message });
+      await assert.rejects(open({ dir: folder }), { name: 'StoreError', code: 'data-folder', message });
     }
     const member = await open({ dir: path.join(root, 'saved') });
     const snapshot = member.door.snapshot();
@@ -61,7 +61,7 @@ describe('makeFolder()', () => {
     snapshot.release();
     await member.close();
     await assert.rejects(restore({ source: pieces, dir: '/proc/nothing', name: 'default' }), {
-      name: 'QuorateError',
+      name: 'StoreError',
       code: 'data-folder',
       message: /mkdir '\/proc\/nothing'/,
     });

@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { linkSignals, onAbort } from '@quorate/api';
 import { backoffMs, jittered } from '@quorate/api/common';
 import { DirectoryInUse } from '@quorate/io/node';
-import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
+import { type BackupStatus, type OpenOptions, StoreError } from '@quorate/replica';
 import { openError } from '@quorate/replica/serving';
 import { memberSettings, unusableDirectoryError } from '@quorate/replica/starting';
 import { WAL_DIRECTORY } from '@quorate/wal';
@@ -205,7 +205,7 @@ async function attachOnly({ dir, signal }: OpenOptions, file: SocketFile, timeou
   if (guest !== undefined) return guest;
   signal?.throwIfAborted();
   const message = `no host of ${dir} responded within ${timeoutMs} ms (requestTimeoutMs): ${NO_HOST}`;
-  throw new QuorateError('timeout', 'rejected', message);
+  throw new StoreError('timeout', 'rejected', message);
 }
 
 /** Attaches as soon as another store is the host. Resolves with undefined if the signal is aborted first. */
@@ -234,9 +234,9 @@ async function attachOrHost(options: OpenOptions, file: SocketFile, signal: Abor
   }
 }
 
-function hostTimeoutError(cause: DirectoryInUse, timeoutMs: number): QuorateError {
+function hostTimeoutError(cause: DirectoryInUse, timeoutMs: number): StoreError {
   const message = `the host did not respond within ${timeoutMs} ms (requestTimeoutMs); it is paused, busy or still starting: ${cause.message}`;
-  return new QuorateError('timeout', 'rejected', message, { cause });
+  return new StoreError('timeout', 'rejected', message, { cause });
 }
 
 /** Waits after a number of failed attempts, or until the signal is aborted. */

@@ -5,7 +5,7 @@
  */
 import { connect, type Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
-import { QuorateError } from '@quorate/replica';
+import { StoreError } from '@quorate/replica';
 import type { Greeting } from './options.js';
 import type { SocketFile } from './socket-file.js';
 
@@ -78,7 +78,7 @@ function parseGreeting(text: string): Greeting | undefined {
   }
 }
 
-function permissionError({ folder }: SocketFile, cause: Error): QuorateError {
+function permissionError({ folder }: SocketFile, cause: Error): StoreError {
   const message = `${folder} belongs to another user: run all processes that share a directory as one user`;
-  return new QuorateError('permission-denied', 'rejected', message, { cause });
+  return new StoreError('permission-denied', 'rejected', message, { cause });
 }

@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
+import { type BackupStatus, type OpenOptions, StoreError } from '@quorate/replica';
 import { deferredErrorHandler } from '@quorate/replica/serving';
 import {
   type HostCallbacks,
@@ -74,7 +74,7 @@ export class Host {
     // earlier.
     this.ended = member.stopped.then(async (error) => {
       // Forward a disk error to the guests: it affects every process, and may explain how to recover the data.
-      const isDiskError = error instanceof QuorateError && error.code === 'disk';
+      const isDiskError = error instanceof StoreError && error.code === 'disk';
       for (const socket of this.#sockets) {
         if (isDiskError && this.#guests.has(socket)) socket.write(error.message);
         socket.destroy();

@@ -2,11 +2,14 @@
  * The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller
  * asks for it.
  */
+
 import { isMainThread } from 'node:worker_threads';
 import type { Store } from '@quorate/api';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { checks, invalidArgument, unusableDirectoryError } from '@quorate/replica/starting';
+import { unusableDirectoryError } from '@quorate/replica/starting';
 import { refuseBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
 
@@ -40,7 +43,7 @@ export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared:
 export function open(options: ClusterOptions): Promise<MemberStore>;
 export async function open(options: ClusterOptions & SharingOptions): Promise<Store> {
   const { shared, host = true, own } = splitSharingOptions(options);
-  if (!host && shared !== true) throw invalidArgument('`host: false` needs `shared: true`');
+  if (!host && shared !== true) throw invalid('`host: false` needs `shared: true`');
   // Each way to open checks the type of `dir` itself.
   if (typeof own?.dir === 'string') refuseBuildOutput(own.dir);
   return shared === true ? await (await import('./shared-store.js')).openShared(own, host) : await openUnshared(own);

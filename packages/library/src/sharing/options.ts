@@ -1,8 +1,8 @@
 /** Checks the options of a shared store, and compares them with the options of its host. */
+import { invalid } from '@quorate/api/common';
 import type { ClusterOptions, OpenOptions } from '@quorate/replica';
 import {
   absolutePath,
-  invalidArgument,
   type MemberSettings,
   memberSettings,
   openOptions,
@@ -55,7 +55,7 @@ export type Greeting = {
 export function sharedOptions(given: ClusterOptions): OpenOptions {
   for (const [option, reason] of Object.entries(REFUSED_OPTIONS)) {
     if (given[option as keyof typeof REFUSED_OPTIONS] === undefined) continue;
-    throw invalidArgument(`option "${option}" cannot be combined with "shared": ${reason}`);
+    throw invalid(`option "${option}" cannot be combined with "shared": ${reason}`);
   }
   const options = openOptions(given as OpenOptions);
   return { ...options, dir: absolutePath(options.dir) };

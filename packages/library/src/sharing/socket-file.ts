@@ -9,8 +9,9 @@
  */
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
+import { invalid } from '@quorate/api/common';
 import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
-import { invalidArgument, unusableDirectoryError } from '@quorate/replica/starting';
+import { unusableDirectoryError } from '@quorate/replica/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;
@@ -36,12 +37,12 @@ export class SocketFile {
     // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host
     // runs.
     if (!hasSocketFiles) {
-      throw invalidArgument('option "shared" does not work on Windows: run a server and use connect()');
+      throw invalid('option "shared" does not work on Windows: run a server and use connect()');
     }
 
     const bytes = Buffer.byteLength(dir);
     if (bytes > DIR_BYTES_MAX && !hasProc) {
-      throw invalidArgument(
+      throw invalid(
         `the absolute path of a shared directory must be at most ${DIR_BYTES_MAX} bytes on this system, but is ${bytes}: pass a shorter symbolic link to ${dir}`,
       );
     }

@@ -33,7 +33,7 @@ export interface SharedOptions
 
 /**
  * A store on a shared data directory. The member may run in another process, so the store lacks the calls that only a
- * MemberStore has, such as `cluster`, `auth`, `door` and `metrics()`.
+ * MemberStore has, such as `cluster`, `auth` and `metrics()`.
  */
 export declare abstract class SharedStore extends Store {
   /**

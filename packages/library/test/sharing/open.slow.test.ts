@@ -40,7 +40,7 @@ test('a shared directory is an ordinary data directory again after the last stor
 test('a second open() without `shared: true` fails with a non-retryable error that explains the fix', async (t) => {
   const scene = new Scene(t);
   const alone = await open({ dir: scene.dir });
-  const refusal = { name: 'QuorateError', code: 'data-folder', kind: 'invalid' };
+  const refusal = { name: 'StoreError', code: 'data-folder', kind: 'invalid' };
   await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /^(?!.*shared: true).*"Survive reloads"/ });
   await assert.rejects(scene.open(), { ...refusal, message: /pid \d+.*does not share.*connect\(\) if .* server/ });
   await alone.close();

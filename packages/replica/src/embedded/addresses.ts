@@ -2,7 +2,7 @@
  * Clusters given as a list of addresses: `open({ dir, cluster: ['a:21001', 'b:21001', 'c:21001'], peer: { listen:
  * 'a:21001' } })`.
  */
-import { invalidArgument } from '../member/arguments/kinds.js';
+import { invalid } from '@quorate/api/common';
 import type { OpenOptions } from '../member/arguments/options.js';
 
 /** The options of open(). */
@@ -25,7 +25,7 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
  */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   if (typeof options === 'string') {
-    throw invalidArgument(`open() expects an options object, such as open({ dir: ${JSON.stringify(options)} })`);
+    throw invalid(`open() expects an options object, such as open({ dir: ${JSON.stringify(options)} })`);
   }
 
   const { cluster, ...others } = options ?? {};
@@ -34,13 +34,13 @@ export function memberOptions(options: ClusterOptions): OpenOptions {
   const own = peer?.advertise ?? peer?.listen;
   const shown = cluster.map(String).join(', ');
   if (own === undefined) {
-    throw invalidArgument(`option "cluster" requires "peer.listen" to be one of these addresses: ${shown}`);
+    throw invalid(`option "cluster" requires "peer.listen" to be one of these addresses: ${shown}`);
   }
   if (!cluster.includes(own)) {
-    throw invalidArgument(`the peer address ${own} is not listed in option "cluster": ${shown}`);
+    throw invalid(`the peer address ${own} is not listed in option "cluster": ${shown}`);
   }
   if (name !== undefined && name !== own) {
-    throw invalidArgument(
+    throw invalid(
       'option "name" cannot be set when "cluster" is a list of addresses: each member is named after its address',
     );
   }

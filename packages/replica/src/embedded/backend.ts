@@ -22,7 +22,8 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { tagAsDeduplicated } from '@quorate/api/common';
+import { invalid, tagAsDeduplicated } from '@quorate/api/common';
+import type { PlainPutOptions } from '@quorate/api/internal';
 import { type Result, resultsMaxOf } from '@quorate/core';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
@@ -41,9 +42,8 @@ import {
   withExclusionPrefixes,
 } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { invalidArgument } from '../member/arguments/kinds.js';
 import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js';
-import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
+import { type Consistency, type Limits } from '../member/interface/api.js';
 import { callError, toError } from '../member/interface/member-errors.js';
 import { expectResponse, storeError, toKey } from '../member/key-value.js';
 import { uncheckedStoreOf } from '../member/privileged-door.js';
@@ -74,6 +74,8 @@ export interface MemberBackendOptions {
    * refuse the read.
    */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
+  /** The limits that each put must respect. Default: none. */
+  readonly limits?: Limits | undefined;
   /** Retries calls while the cluster has no leader. @internal */
   readonly repeated?: CallRetrier | undefined;
   /** Returns the error of a member that has stopped by itself. @internal */
@@ -82,16 +84,14 @@ export interface MemberBackendOptions {
   readonly dir?: string | undefined;
 }
 
-/** The options of a write. Only MemberKv accepts `limits`. */
-type WriteOptions = CallOptions & { readonly limits?: Limits };
-type PutOptions = WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number };
-
 export class MemberBackend implements Backend {
   readonly clock: Clock;
   readonly name: string;
   readonly leases: LeaseKeeper;
   readonly random: () => number;
   readonly callTimeoutMs: number | undefined;
+  /** @internal */
+  readonly isMember: boolean = true;
   /** Number of gets and ranges, for the metrics. */
   readonly reads: { total: number };
   /** @internal */
@@ -100,6 +100,7 @@ export class MemberBackend implements Backend {
   readonly #newLeaseId: () => bigint;
   readonly #yielder: EventLoopYielder | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
+  readonly #limits: Limits | undefined;
   readonly #retrier: CallRetrier | undefined;
   readonly #haltError: MemberBackendOptions['haltError'];
   readonly #closed = new AbortController();
@@ -114,6 +115,7 @@ export class MemberBackend implements Backend {
     this.reads = reads;
     this.#door = door;
     this.#checkRead = options.checkRead;
+    this.#limits = options.limits;
     this.#newLeaseId = newLeaseId;
     this.#haltError = options.haltError;
     this.#retrier = options.repeated;
@@ -175,10 +177,11 @@ export class MemberBackend implements Backend {
     });
   }
 
-  put(key: Bytes, value: Bytes, options: PutOptions): Promise<PutResult> | undefined {
+  put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {
     const put = this.#putOf(key, value, options, true);
     if (put === undefined) return undefined;
-    return this.#write(withoutPrevious(this.#door, put), options, (response) => this.#putResultOf(put.key, response));
+    const command = { operation: withoutPrevious(this.#door, put), limits: this.#limits };
+    return this.execute(command, options, (response) => this.#putResultOf(put.key, response));
   }
 
   #putResultOf(key: string, response: Response): PutResult {
@@ -188,7 +191,7 @@ export class MemberBackend implements Backend {
     return { revision, created: created.value };
   }
 
-  putIf(key: Bytes, modRevision: number, value: Bytes, options: PutOptions): Promise<TxnResult> | undefined {
+  putIf(key: Bytes, modRevision: number, value: Bytes, options: PlainPutOptions): Promise<TxnResult> | undefined {
     const put = this.#putOf(key, value, options, false);
     if (put === undefined) return undefined;
     const compare = {
@@ -198,7 +201,8 @@ export class MemberBackend implements Backend {
       target: 'mod',
       operand: modRevision,
     } as const;
-    return this.#write({ kind: 'txn', compares: [compare], success: [put], failure: [] }, options, txnResultOf);
+    const operation: TxnOperation = { kind: 'txn', compares: [compare], success: [put], failure: [] };
+    return this.execute({ operation, limits: this.#limits }, options, txnResultOf);
   }
 
   delete(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult> {
@@ -211,7 +215,7 @@ export class MemberBackend implements Backend {
     });
   }
 
-  async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
+  async txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
     const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
     if (isReadOnly(operation)) {
       return await this.#withDeadline(call, 'rejected', () =>
@@ -252,14 +256,14 @@ export class MemberBackend implements Backend {
           else this.#retrier.execute(this.#door, command, call, done, long);
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
-          throw error instanceof StoreCodecError ? invalidArgument(`invalid command: ${error.message}`, error) : error;
+          throw error instanceof StoreCodecError ? invalid(`invalid command: ${error.message}`, error) : error;
         }
       }),
     );
   }
 
   /** Returns undefined if the cluster cannot give a key a time to live yet. */
-  #putOf(key: Bytes, value: Bytes, options: PutOptions, returnPrevious: boolean): PutOperation | undefined {
+  #putOf(key: Bytes, value: Bytes, options: PlainPutOptions, returnPrevious: boolean): PutOperation | undefined {
     const { lease = NO_LEASE, ttlMs } = options;
     if (ttlMs !== undefined && uncheckedStoreOf(this.#door).clusterVersion < SINCE.putUpdates) return undefined;
     const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
@@ -269,11 +273,11 @@ export class MemberBackend implements Backend {
 
   #write<Value>(
     operation: Command['operation'],
-    options: WriteOptions,
+    options: CallOptions,
     convert: (response: Response) => Value,
     convertLong?: (response: LongResponse, resultsMax: number) => Promise<Value>,
   ): Promise<Value> {
-    return this.execute({ operation, limits: options.limits }, options, convert, convertLong);
+    return this.execute({ operation, limits: undefined }, options, convert, convertLong);
   }
 
   /** Runs a transaction that only reads, without a log entry. */
@@ -297,7 +301,7 @@ export class MemberBackend implements Backend {
   }
 
   #withDeadline<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {
-    return bounded(this.clock, call, outcome, work, QuorateError);
+    return bounded(this.clock, call, outcome, work);
   }
 
   /** Turns one request to the door into a promise. */

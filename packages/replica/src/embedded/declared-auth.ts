@@ -3,13 +3,14 @@
  * beyond them. Every step is idempotent: several members can do this concurrently, and the next open() completes an
  * interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
+import { StoreError } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
 import { verifyPassword } from '@quorate/io/passwords';
 import { SINCE } from '@quorate/store/model/features';
 import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
-import { directDoor } from '../member/arguments/door.js';
-import { invalidArgument } from '../member/arguments/kinds.js';
-import { type BareMember, QuorateError } from '../member/interface/api.js';
+import { type BareMember } from '../member/interface/api.js';
 import { toKey } from '../member/key-value.js';
 import { RECORD_ROLE, readRecord, recordOf, revokeRecorded } from './declared-grants.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
@@ -24,9 +25,7 @@ const TRANSIENT_CODES: ReadonlySet<string> = new Set(['no-leader', 'not-leader',
 export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
     if (new Set(permissions.map((keys) => JSON.stringify(rangeOf(keys)))).size < permissions.length) {
-      throw invalidArgument(
-        `auth.roles[${at}].permissions lists the same keys twice: use readwrite to grant both permissions`,
-      );
+      throw invalid(`auth.roles[${at}].permissions lists the same keys twice: use readwrite to grant both permissions`);
     }
   }
 }
@@ -57,13 +56,13 @@ async function withRetries(member: BareMember, versionWaitMs: number, attempt: (
   await member.ready();
 
   const deadlineMs = performance.now() + versionWaitMs;
-  let refusal: QuorateError | undefined;
+  let refusal: StoreError | undefined;
   for (;;) {
     try {
       await attempt();
       return;
     } catch (error) {
-      if (!(error instanceof QuorateError)) throw error;
+      if (!(error instanceof StoreError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT_CODES.has(error.code)) throw error;
 
@@ -151,9 +150,9 @@ async function updatePassword(member: BareMember, auth: MemberAuth, { name, pass
  * added without a password, because a password cannot be added later.
  */
 function changeableHashOf(member: BareMember, name: string): string | undefined {
-  const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;
+  const hash = member.door.rights().auth.users.get(toKey('name', name))?.passwordHash;
   if (hash === '') {
-    throw invalidArgument(
+    throw invalid(
       `auth: cannot set a password for user ${name}, who was added without a password: delete the user first`,
     );
   }

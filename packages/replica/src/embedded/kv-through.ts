@@ -1,26 +1,30 @@
 /**
- * Builds the `kv` API on top of a member's callback interface (MemberDoor). A server can pass an interface that
- * enforces one user's permissions, and so get a `kv` API for that user.
+ * Builds a `kv` on top of a member's callback interface (MemberDoor). A door that enforces one user's permissions gives
+ * a `kv` for that user.
  */
-import { Leases, systemClock, Writes } from '@quorate/api';
-import type { Kv, MemberDoor } from '../member/interface/api.js';
-import type { ServedDoor } from '../member/user-door.js';
+import { Kv, Leases, systemClock, Writes } from '@quorate/api';
+import { instrumentBackend } from '@quorate/api/internal';
+import type { MemberDoor, ServedKv } from '../member/interface/api.js';
+import { servedDoor } from '../member/privileged-door.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
-import { MemberKv } from './kv.js';
 
-/**
- * Returns the same API as `member.kv`, but sends every command and every read through the given callback interface
- * (`door`). If `memberKv` is the member's own `kv`, the reads count in that member's metrics.
- */
-export function kvThrough(door: MemberDoor, memberKv?: Kv): Kv {
-  return kvOver(door as ServedDoor, {}, memberKv && MemberKv.backendOf(memberKv)?.reads);
+type KvOptions = Pick<MemberBackendOptions, 'limits' | 'repeated' | 'haltError'>;
+
+export function kvThrough(door: MemberDoor, options: KvOptions): Kv {
+  return kvOver(backendOf(door, options));
 }
 
-export function kvOver(
-  door: ServedDoor,
-  options: Pick<MemberBackendOptions, 'repeated' | 'haltError'>,
-  reads?: MemberBackend['reads'],
-): Kv {
-  const backend = new MemberBackend(door, { clock: systemClock, name: '', ...options }, reads);
-  return new MemberKv(backend, new Writes(backend, new Leases(backend.leases)));
+/** Like kvThrough(), for the HTTP API. `reads` counts the reads for the member's metrics. */
+export function servedKvThrough(door: MemberDoor, options: KvOptions, reads?: MemberBackend['reads']): ServedKv {
+  const backend = backendOf(door, options, reads);
+  const execute: ServedKv['execute'] = (command) => backend.execute(command, {}, (response) => response);
+  return Object.assign(kvOver(backend), { execute });
+}
+
+function backendOf(door: MemberDoor, options: KvOptions, reads?: MemberBackend['reads']): MemberBackend {
+  return new MemberBackend(servedDoor(door), { ...options, clock: systemClock, name: '' }, reads);
+}
+
+function kvOver(backend: MemberBackend): Kv {
+  return new Kv(instrumentBackend(backend), new Writes(backend, new Leases(backend.leases)));
 }

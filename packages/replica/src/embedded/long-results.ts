@@ -1,5 +1,6 @@
 /** Reads ranges and large transaction results a bounded slice at a time, and converts them for the application. */
 import type { KeyValue, OperationResult, RangeResult } from '@quorate/api';
+import { StoreError } from '@quorate/api';
 import { tooManyResults } from '@quorate/core';
 import {
   CHEAP_READ_STEPS_MAX,
@@ -10,7 +11,6 @@ import {
   type Response,
   SLICE_STEPS,
 } from '@quorate/store';
-import { QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
 import { storeError } from '../member/key-value.js';
 import { slicedWork } from '../member/sliced-work.js';
@@ -44,7 +44,7 @@ export async function readRangeInSlices(
     try {
       await slicedWork.run(() => {
         signal?.throwIfAborted();
-        if (walk.isAborted) throw new QuorateError('busy', 'rejected', 'too many slow reads are in progress');
+        if (walk.isAborted) throw new StoreError('busy', 'rejected', 'too many slow reads are in progress');
         copy(SLICE_STEPS);
         return !walk.isDone;
       });

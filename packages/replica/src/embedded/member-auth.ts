@@ -1,19 +1,21 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 
 import { randomBytes } from 'node:crypto';
-import { addCallerStacks } from '@quorate/api/common';
+import type { Kv } from '@quorate/api';
+import { StoreError } from '@quorate/api';
+import { checks } from '@quorate/api/arguments';
+import { addCallerStacks, invalid } from '@quorate/api/common';
 import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
-import { checks, invalidArgument } from '../member/arguments/kinds.js';
-import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
+import { type BareMember } from '../member/interface/api.js';
 import { promiseCallback } from '../member/interface/member-errors.js';
 import { boundsOf, expectResponse, toKey } from '../member/key-value.js';
 import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { UserDoor } from '../member/user-door.js';
 import type { CallRetrier } from './call-retrier.js';
-import { kvOver } from './kv-through.js';
+import { kvThrough } from './kv-through.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -49,7 +51,7 @@ export class MemberAuth {
   kvOf(user: string): Kv {
     const door = servedDoor(this.#member.door);
     const options = { repeated: this.#retrier, haltError: () => door.haltError };
-    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), options);
+    return kvThrough(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), options);
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
@@ -92,7 +94,7 @@ export class MemberAuth {
   async changePassword(name: string, password: string): Promise<void> {
     const user = nameOf('name', name);
     if ((await this.#readAuthState()).users.get(user)?.passwordHash === '') {
-      throw invalidArgument('the user was added without a password, and cannot get one: add a new user instead');
+      throw invalid('the user was added without a password, and cannot get one: add a new user instead');
     }
     await this.#change({ change: 'change-password', user, passwordHash: await hashOf(password) });
   }
@@ -106,7 +108,7 @@ export class MemberAuth {
   async rolesOf(user: string): Promise<readonly string[]> {
     const name = nameOf('user', user);
     const found = (await this.#readAuthState()).users.get(name);
-    if (found === undefined) throw invalidArgument('user name not found');
+    if (found === undefined) throw invalid('user name not found');
     return namesOf(found.roles);
   }
 
@@ -139,7 +141,7 @@ export class MemberAuth {
   async permissionsOf(role: string): Promise<readonly AuthPermission[]> {
     const name = nameOf('role', role);
     const found = (await this.#readAuthState()).roles.get(name);
-    if (found === undefined) throw invalidArgument('role name not found');
+    if (found === undefined) throw invalid('role name not found');
     return found.permissions.map(({ type, key, rangeEnd = '' }) => ({
       access: type,
       key: Buffer.from(key, 'latin1'),
@@ -187,13 +189,13 @@ function nameOf(argument: string, given: string): string {
 /** Hashes a password. Error messages omit the invalid value, which may be a secret. */
 async function hashOf(password: unknown): Promise<string> {
   if (typeof password !== 'string' || password === '') {
-    throw invalidArgument('password must be a non-empty string');
+    throw invalid('password must be a non-empty string');
   }
   try {
     return await hashPassword(password);
   } catch (error) {
     if (!(error instanceof PasswordsBusyError)) throw error;
-    throw new QuorateError('busy', 'rejected', error.message, { cause: error });
+    throw new StoreError('busy', 'rejected', error.message, { cause: error });
   }
 }
 

@@ -2,17 +2,18 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { StoreError } from '@quorate/api';
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
-import { addCallerStacks } from '@quorate/api/common';
+import { checks } from '@quorate/api/arguments';
+import { addCallerStacks, invalid } from '@quorate/api/common';
 import { stopping } from '@quorate/core';
 import { IDENTITY_FILE } from '@quorate/wal';
 import { CheckedCluster } from '../member/arguments/cluster.js';
-import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import { saveSnapshot } from '../member/backup/save-snapshot.js';
-import type { BareMember, Cluster, Member, MemberDoor, QuorateError } from '../member/interface/api.js';
+import type { BareMember, Cluster, Limits, Member, MemberDoor, ServedKv } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { callError, openError } from '../member/interface/member-errors.js';
 import type { MemberMetrics } from '../member/interface/metrics.js';
@@ -25,7 +26,7 @@ import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { CallRetrier } from './call-retrier.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
-import { MemberKv } from './kv.js';
+import { servedKvThrough } from './kv-through.js';
 import { MemberAuth } from './member-auth.js';
 
 const filePath = checks.kind<string>(
@@ -44,32 +45,32 @@ export class MemberStore extends Store implements Member {
     addCallerStacks(MemberStore.prototype);
   }
 
-  declare readonly kv: MemberKv;
   /** The cluster's status and membership. */
   readonly cluster: Cluster;
   /** Users and roles. */
   readonly auth: MemberAuth;
-  /** The low-level interface, for servers that translate a protocol. */
-  readonly door: MemberDoor;
+  /** The low-level interface, for servers that translate a protocol. @internal */
+  declare readonly door: MemberDoor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
   /** True if this store has stopped by itself, and another has its directory open. @internal */
   declare readonly isReopened?: boolean;
   readonly #member: BareMember;
-  readonly #dir: string | undefined;
+  readonly #options: MemberBackendOptions;
   #lastSave: Promise<unknown> = Promise.resolve();
   readonly #backend: MemberBackend;
 
   /** Use open() to create a MemberStore. */
   constructor(member: BareMember, options: MemberBackendOptions) {
     const backend = new MemberBackend(privilegedDoor(member.door), options);
-    super(backend, (_, writes) => new MemberKv(backend, writes));
+    super(backend);
     this.#member = member;
-    this.#dir = options.dir;
+    this.#options = options;
     this.#backend = backend;
     this.cluster = member.cluster;
     this.auth = new MemberAuth(member, options.repeated);
-    this.door = member.door;
+    // A log of the store must not show the member's insides.
+    Object.defineProperty(this, 'door', { value: member.door });
     this.stopped = member.stopped;
 
     if (options.dir !== undefined) {
@@ -79,23 +80,33 @@ export class MemberStore extends Store implements Member {
 
     member.door.onStop(() => {
       const error = options.haltError?.();
-      const hasLeft = (error as QuorateError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
+      const hasLeft = (error as StoreError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
       const cause = this.draining.aborted || hasLeft ? undefined : error;
       backend.stopError = () => (cause === undefined ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
-      if (cause !== undefined) Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(this.#dir) });
+      if (cause !== undefined)
+        Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(options.dir) });
     });
   }
 
   /** Returns an error if the member's files were moved or removed. @internal */
   findFileLoss?(): Error | undefined {
+    const { dir } = this.#options;
     const { fileLoss } = servedDoor(this.door);
-    if (fileLoss !== undefined || this.#dir === undefined) return fileLoss;
+    if (fileLoss !== undefined || dir === undefined) return fileLoss;
 
     // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
-    if (existsSync(join(this.#dir, IDENTITY_FILE))) return undefined;
-    return new Error(`${this.#dir} was moved or emptied after the store had stopped; bring the data back`);
+    if (existsSync(join(dir, IDENTITY_FILE))) return undefined;
+    return new Error(`${dir} was moved or emptied after the store had stopped; bring the data back`);
+  }
+
+  /** @internal */
+  servedKv(limits: Limits | undefined, callerDoor?: MemberDoor): ServedKv {
+    const { reads } = this.#backend;
+    if (callerDoor !== undefined) return servedKvThrough(callerDoor, { limits }, reads);
+    const { repeated, haltError } = this.#options;
+    return servedKvThrough(privilegedDoor(this.door), { limits, repeated, haltError }, reads);
   }
 
   /** Counters and gauges; cheap to read. */
@@ -111,7 +122,7 @@ export class MemberStore extends Store implements Member {
   configure(options: LiveOptions): void {
     const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
     const door = servedDoor(this.door);
-    if (door.configure === undefined) throw invalidArgument('configure() is not supported on a standalone store');
+    if (door.configure === undefined) throw invalid('configure() is not supported on a standalone store');
     door.configure(Object.fromEntries(given));
   }
 

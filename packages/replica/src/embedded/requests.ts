@@ -5,6 +5,7 @@
  */
 
 import type { KeyValue, OperationResult } from '@quorate/api';
+import { checks } from '@quorate/api/arguments';
 import { nodePlatform } from '@quorate/io/node';
 import type {
   Compare as CompareMessage,
@@ -30,7 +31,6 @@ import {
   type KeyValue as StoredKeyValue,
   type TxnOperation,
 } from '@quorate/store';
-import { checks } from '../member/arguments/kinds.js';
 import { type LeaseIdGenerator, updateOf } from './put-updates.js';
 
 const EMPTY_BYTES = new Uint8Array(0);

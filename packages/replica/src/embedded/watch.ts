@@ -2,10 +2,10 @@
  * A watch on an in-process member, as an async iterator. If the reader is too slow, the watch pauses, and later fetches
  * the missed events from the store's history.
  */
-import { type KeyRange, onAbort, type WatchBatch, type WatchEvent, type WatchSettings } from '@quorate/api';
+import { type KeyRange, onAbort, StoreError, type WatchBatch, type WatchEvent, type WatchSettings } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
 import { ConvertedEvents, EVERY_KEY_FROM, type Watcher } from '@quorate/store';
-import { invalidArgument } from '../member/arguments/kinds.js';
-import { type MemberDoor, QuorateError } from '../member/interface/api.js';
+import { type MemberDoor } from '../member/interface/api.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */
@@ -39,9 +39,9 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
   const { startRevision, previous, noPut, noDelete, holdersMax, keysOnly, eventsMax = Infinity } = settings;
   const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
   if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
-    throw invalidArgument('the watch range is empty: `to` must be greater than `from`');
+    throw invalid('the watch range is empty: `to` must be greater than `from`');
   }
-  if (!door.canWatch) throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
+  if (!door.canWatch) throw new StoreError('busy', 'rejected', 'this member has reached its limit of watchers');
 
   const converted = new ConvertedEvents<WatchEvent>((event) => ({
     type: event.type,
@@ -50,7 +50,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
   }));
   const compacted = (compactRevision: number): void => {
     const message = `the changes before revision ${compactRevision} have been compacted: read the keys again, and watch from the revision of that read`;
-    mailbox.end(Object.assign(new QuorateError('compacted', 'invalid', message), { compactRevision }));
+    mailbox.end(Object.assign(new StoreError('compacted', 'invalid', message), { compactRevision }));
   };
 
   return door.watch(
@@ -77,7 +77,7 @@ class Mailbox {
   #events = 0;
   /** Revision of the latest batch. */
   #revision = 0;
-  #end: { readonly error: QuorateError | undefined } | undefined;
+  #end: { readonly error: StoreError | undefined } | undefined;
   #wake: () => void = () => {};
 
   constructor(eventsMax: number) {
@@ -108,7 +108,7 @@ class Mailbox {
    * Ends the stream. With an error, the reader receives the buffered batches and then the error. Without an error, the
    * buffered batches are discarded.
    */
-  end(error?: QuorateError): void {
+  end(error?: StoreError): void {
     if (error === undefined) this.#batches.length = 0;
     this.#end ??= { error };
     this.#wake();

@@ -1,5 +1,7 @@
 /** Implements MemberDoor (member/interface/api.ts), the callback-based interface to a running member. */
+
 import { createHash } from 'node:crypto';
+import { StoreError } from '@quorate/api';
 import {
   type Behind,
   type CommandWaiter,
@@ -33,13 +35,7 @@ import {
 } from '@quorate/store';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { type LiveOptions, storeLimitsOf } from './arguments/live-options.js';
-import {
-  type Consistency,
-  type DoorHeader,
-  QuorateError,
-  type StateSnapshot,
-  type StoreRights,
-} from './interface/api.js';
+import { type Consistency, type DoorHeader, type StateSnapshot, type StoreRights } from './interface/api.js';
 import type { Reports } from './reports/reports.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
@@ -107,8 +103,8 @@ export class ReplicaDoor implements ServedDoor {
   readonly header: DoorHeader;
   readonly reports: Reports | undefined;
   awaitsRepair = false;
-  fileLoss: QuorateError | undefined;
-  haltError: QuorateError | undefined;
+  fileLoss: StoreError | undefined;
+  haltError: StoreError | undefined;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
@@ -335,7 +331,7 @@ export function deferredErrorHandler(onFault: (error: unknown) => void = rethrow
 }
 
 function refuseWith(refusal: Failure | undefined): void {
-  if (refusal !== undefined) throw new QuorateError(refusal.code, refusal.outcome, refusal.message);
+  if (refusal !== undefined) throw new StoreError(refusal.code, refusal.outcome, refusal.message);
 }
 
 function rethrow(error: unknown): never {
@@ -388,7 +384,7 @@ function streamState(state: FrozenState, pieces: Iterator<Uint8Array, void>): St
     release,
     next: () => {
       if (stage === 'over') return undefined;
-      if (stage === 'aborted') throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
+      if (stage === 'aborted') throw new StoreError('busy', 'rejected', 'the snapshot was read too slowly');
       const { value } = pieces.next();
       if (value === undefined) release();
       return value ?? undefined;

@@ -1,11 +1,13 @@
 /** Converts the application's keys to the store's, and the store's refusals to errors. */
+import type { Bytes, RangeOptions } from '@quorate/api';
+import { StoreError } from '@quorate/api';
+import { checks } from '@quorate/api/arguments';
 import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { UPDATE_REFUSALS } from '@quorate/proto/updates';
 import type { ErrorResponse, Key, Response, StoreErrorCode } from '@quorate/store';
-import { checks } from './arguments/kinds.js';
-import { type Bytes, QuorateError, type RangeOptions } from './interface/api.js';
+import type { MemberErrorCode } from './interface/api.js';
 
-/** Returns the response if it has the expected kind. Throws a QuorateError if the store refused the command. */
+/** Returns the response if it has the expected kind. Throws a StoreError if the store refused the command. */
 export function expectResponse<K extends Response['kind']>(
   response: Response,
   kind: K,
@@ -24,7 +26,10 @@ export function toKey(name: string, given: Bytes): Key {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }
 
-export function boundsOf({ prefix, from = '', to }: RangeOptions): { readonly key: Key; readonly rangeEnd: Key } {
+export function boundsOf({ prefix, from = '', to }: Pick<RangeOptions, 'prefix' | 'from' | 'to'>): {
+  readonly key: Key;
+  readonly rangeEnd: Key;
+} {
   const key = prefix === undefined ? toKey('from', from) : toKey('prefix', prefix);
   const rangeEnd = prefix === undefined ? (to === undefined ? '\0' : toKey('to', to)) : prefixEnd(key);
   // Keys are never empty, so '\0' is the smallest possible key.
@@ -40,9 +45,7 @@ function prefixEnd(prefix: Key): Key {
   return '\0';
 }
 
-const STORE_ERRORS: Readonly<
-  Record<Exclude<StoreErrorCode, 'out-of-bounds'>, readonly [QuorateError['code'], string]>
-> = {
+const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, 'out-of-bounds'>, readonly [MemberErrorCode, string]>> = {
   'key-not-found': ['invalid-argument', 'key not found'],
   'key-empty': ['key-empty', 'key must not be empty'],
   'value-provided': ['invalid-argument', 'a value must not be provided with ignoreValue'],
@@ -82,13 +85,13 @@ const STORE_ERRORS: Readonly<
 /** Errors for valid requests that may succeed if retried later. */
 const REJECTIONS: ReadonlySet<StoreErrorCode> = new Set(['too-many-keys', 'no-space', 'corrupt']);
 
-/** Converts the store's error response to a QuorateError. The command was not applied. */
-export function storeError(response: ErrorResponse): QuorateError {
+/** Converts the store's error response to a StoreError. The command was not applied. */
+export function storeError(response: ErrorResponse): StoreError {
   if (response.code === 'out-of-bounds') {
-    return new QuorateError(response.code, 'rejected', outOfBoundsMessage(response.position ?? 0));
+    return new StoreError(response.code, 'rejected', outOfBoundsMessage(response.position ?? 0));
   }
   const [code, message] = STORE_ERRORS[response.code];
   const outcome = REJECTIONS.has(response.code) ? 'rejected' : 'invalid';
-  const error = new QuorateError(code, outcome, message);
+  const error = new StoreError(code, outcome, message);
   return response.code === 'too-many-operations' ? Object.assign(error, { refusal: 'TooManyOps' as const }) : error;
 }

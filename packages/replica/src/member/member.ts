@@ -5,10 +5,11 @@
  *     -> listen for other members -> run
  */
 
+import { StoreError } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
 import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/core';
 import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
 import { type Transport, withFreePort } from '@quorate/transport/tcp';
-import { invalidArgument } from './arguments/kinds.js';
 import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions, restoresBackup } from './arguments/options.js';
 import { backupReader } from './backup/backup-reader.js';
@@ -16,12 +17,11 @@ import { requireBackupSettings } from './backup/ended-backup.js';
 import type { StartBackup } from './backup/start-uploads.js';
 import { deferredErrorHandler } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
-import { type BareMember, QuorateError } from './interface/api.js';
+import { type BareMember } from './interface/api.js';
 import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
 import { refuseOpenPeerPort, usersRefusalOf } from './open-peer-port.js';
 import { peerTransport } from './peer-transport.js';
-import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
@@ -46,7 +46,7 @@ export async function open(
   } catch (error) {
     // A member may learn from its own log that its state differs from the majority's, and halt before it is open. The
     // next start repairs it.
-    if (!settings.repair || !(error instanceof QuorateError) || error.code !== 'corrupt') throw error;
+    if (!settings.repair || !(error instanceof StoreError) || error.code !== 'corrupt') throw error;
     return await openOnce(settings, mayAttach);
   }
 }
@@ -56,7 +56,7 @@ async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<B
   try {
     requireBackupSettings({ dir: directory.path, backup: settings.backup });
     const member = await openSecured(directory, settings);
-    return new ValidatingMember(member, privilegedDoor(member.door));
+    return new ValidatingMember(member);
   } catch (error) {
     await waitAtMost(DISK_GRACE_MS, directory.unlock());
     throw openError(error, settings.signal);
@@ -165,7 +165,7 @@ async function refuseUnsafeStart(
 ): Promise<() => void> {
   const { state, wal } = booted.recovered;
   try {
-    if (usersRefusal !== undefined && state.store.auth.isEnabled) throw invalidArgument(usersRefusal);
+    if (usersRefusal !== undefined && state.store.auth.isEnabled) throw invalid(usersRefusal);
     return await refuseCopy(booted, member);
   } catch (error) {
     await new Promise((resolve) => wal.close(resolve));

@@ -2,8 +2,9 @@
  * Refuses a peer port that strangers can use. A process that reaches an open peer port can pass for a member, and then
  * reads and writes every key, whatever users the cluster has.
  */
+
+import { invalid } from '@quorate/api/common';
 import { isLoopback } from '@quorate/common/loopback';
-import { invalidArgument } from './arguments/kinds.js';
 import type { OpenOptions } from './arguments/options.js';
 
 /** Returns an address at which other machines can connect without a token or a certificate, if there is one. */
@@ -17,7 +18,7 @@ export function refuseOpenPeerPort(options: OpenOptions): void {
   const address = openAddressOf(options);
   const hasUsers = options.auth !== undefined;
   if (address === undefined || (options.peer?.trustedNetwork === true && !hasUsers)) return;
-  throw invalidArgument(
+  throw invalid(
     `anybody who reaches the peer port ${address} could read and write all keys: give all members the same peer.token, ` +
       `or require certificates with tls.caFile${hasUsers ? '' : '. If you trust every machine of the network, set peer.trustedNetwork'}`,
   );

@@ -4,22 +4,15 @@
  */
 
 import { type Store, SYSTEM } from '@quorate/store';
-import { directDoor } from './arguments/door.js';
 import type { MemberDoor } from './interface/api.js';
 import { type ServedDoor, UserDoor } from './user-door.js';
 
-/**
- * Like directDoor(), but typed with the methods and fields that only this repository's packages use. A program may pass
- * a door of its own, which is why ServedDoor declares its additions as optional.
- */
+/** Types a door with the additions that Quorate's own servers use. */
 export function servedDoor(door: MemberDoor): ServedDoor {
-  return directDoor(door) as ServedDoor;
+  return door as ServedDoor;
 }
 
-/**
- * Returns the member's callback API with every permission, for the member's own process. Like directDoor(), it neither
- * validates arguments nor copies bytes.
- */
+/** Returns the member's callback API with every permission, for the member's own process. */
 export function privilegedDoor(door: MemberDoor): ServedDoor {
   return new UserDoor(servedDoor(door), SYSTEM);
 }

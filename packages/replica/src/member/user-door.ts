@@ -6,6 +6,7 @@
  * While authentication is disabled, the wrapper costs one comparison per call.
  */
 
+import { StoreError } from '@quorate/api';
 import {
   type Behind,
   type CommandWaiter,
@@ -34,7 +35,7 @@ import {
   withAuthor,
 } from '@quorate/store';
 import type { LiveOptions } from './arguments/live-options.js';
-import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
+import { type MemberDoor, type PutWaiter, type StoreReader, type StoreRights } from './interface/api.js';
 import { ForwardingDoor } from './interface/forwarding-door.js';
 import type { Reports } from './reports/reports.js';
 
@@ -358,7 +359,7 @@ function authorizedStore(
   };
   const readable = <Value>(key: Key, read: () => Value): Value => {
     if (refusalOf({ kind: 'watch', key, rangeEnd: undefined }) === undefined) return read();
-    throw new QuorateError('permission-denied', 'invalid', 'permission denied');
+    throw new StoreError('permission-denied', 'invalid', 'permission denied');
   };
 
   return {

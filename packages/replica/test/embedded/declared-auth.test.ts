@@ -1,13 +1,15 @@
 /** Tests how open() fails when its `auth` option cannot be applied. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { StoreError } from '@quorate/api';
 import { declareAuth } from '../../src/embedded/declared-auth.js';
 import { MemberAuth } from '../../src/embedded/member-auth.js';
 import { open } from '../../src/index.js';
-import { type Member, QuorateError } from '../../src/member/interface/api.js';
+import { type Member } from '../../src/member/interface/api.js';
 
 test('a rejected auth configuration changes nothing', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
@@ -34,7 +36,7 @@ test('a rejected auth configuration changes nothing', async (t) => {
 });
 
 test('declareAuth() fails instead of waiting forever for a cluster upgrade when there is no leader', async (t) => {
-  t.mock.method(MemberAuth.prototype, 'status', () => Promise.reject(new QuorateError('no-leader', 'rejected', '')));
+  t.mock.method(MemberAuth.prototype, 'status', () => Promise.reject(new StoreError('no-leader', 'rejected', '')));
   const member = { ready: () => {}, cluster: { status: () => ({ clusterVersion: 1 }) } } as unknown as Member;
   await assert.rejects(declareAuth(member, { rootPassword: 'x' }, 0), { code: 'no-leader' });
 });

@@ -1,4 +1,5 @@
 /** The process that owns a member has every permission, whichever call it makes. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,8 @@ import { op } from '@quorate/api';
 import { nodePlatform } from '@quorate/io/node';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
 import { type MemberStore, open, openStandalone } from '../../src/embedded/member-store.js';
+import type { MemberDoor } from '../../src/index.js';
+import { privilegedDoor } from '../../src/serving.js';
 
 const rootPassword = 'a good password';
 
@@ -31,12 +34,12 @@ async function standaloneWithUsers(t: TestContext): Promise<MemberStore> {
 }
 
 /**
- * Sends an encoded command through `member.door`, and resolves with the kind of the response or the code of the
+ * Sends an encoded command through a door, and resolves with the kind of the response or the code of the
  * refusal.
  */
-function putEncoded(store: MemberStore, command: Command): Promise<string> {
+function putEncoded(door: MemberDoor, command: Command): Promise<string> {
   return new Promise((resolve) => {
-    store.door.put(encodeCommand(nodePlatform, command), {
+    door.put(encodeCommand(nodePlatform, command), {
       put: () => resolve('put'),
       done: (result) => {
         const answer = result.ok ? result.value : result;
@@ -60,8 +63,8 @@ async function writeEverywhere(store: MemberStore, prefix: string): Promise<numb
     store.queue(`${prefix}queue`).add(1),
     store.lock(`${prefix}lock`, () => {}),
     store.leases.grant(60).then((lease) => lease.revoke()),
-    new Promise((resolve) => store.door.execute(command('door'), resolve)),
-    putEncoded(store, command('encoded')),
+    store.servedKv(undefined).execute(command('door')),
+    putEncoded(privilegedDoor(store.door), command('encoded')),
   ]);
   return (await store.kv.range({ prefix, countOnly: true })).count;
 }
@@ -78,7 +81,7 @@ for (const [name, openStore] of [
       limits: undefined,
       author: { user: 'nobody', revision: (await store.auth.status()).revision },
     };
-    assert.equal(await putEncoded(store, borrowed), 'permission-denied');
+    assert.equal(await putEncoded(store.door, borrowed), 'permission-denied');
   });
 }
 

@@ -2,13 +2,14 @@
  * Tests that an error in a member's own code, or in the caller's trace callback, neither ends the process nor disturbs
  * other members.
  */
+
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
-import { directDoor, type Member, type MemberStore, type OpenOptions, open, QuorateError } from '../../src/index.js';
+import { type Member, type MemberStore, type OpenOptions, open, StoreError } from '../../src/index.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-halt-'));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -20,7 +21,7 @@ function optionsOf(name: string, electionMs = STEADY_ELECTION_MS): OpenOptions {
 
 /** Makes every command fail on this member. */
 function breakStore(member: Member): void {
-  Object.assign(directDoor(member.door).store(), {
+  Object.assign(member.door.store(), {
     apply: () => {
       throw new Error('the store is broken');
     },
@@ -47,12 +48,12 @@ describe('a member whose data directory was replaced with an older copy', () => 
     cpSync(copy, options.dir, { recursive: true });
     // Each start has another port, so the copy starts only as a declared move.
     rmSync(path.join(options.dir, 'last-start'));
-    const expected = { name: 'QuorateError', code: 'data-folder', outcome: 'unknown' };
+    const expected = { name: 'StoreError', code: 'data-folder', outcome: 'unknown' };
     const reason = await open(options).then(
       (old) => old.stopped,
       (error: unknown) => error as Error,
     );
-    assert.ok(reason instanceof QuorateError);
+    assert.ok(reason instanceof StoreError);
     assert.deepEqual({ name: reason.name, code: reason.code, outcome: reason.outcome }, expected);
     assert.match(reason.message, /^this member has lost part of its log: .* Move it aside, and start/);
     await first.kv.put('b', 'c');
@@ -91,9 +92,9 @@ describe('internal errors', () => {
     breakStore(member);
     // This test has made store.apply() throw. Use create() to trigger the error, because a plain put bypasses
     // store.apply().
-    await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
+    await assert.rejects(member.kv.create('c', 'd'), { name: 'StoreError', outcome: 'unknown' });
     const reason = await member.stopped;
-    assert.ok(reason instanceof QuorateError);
+    assert.ok(reason instanceof StoreError);
     assert.match(reason.message, /this member is stopping after an internal error: the store is broken/);
     assert.equal((reason.cause as Error).message, 'the store is broken');
     assert.deepEqual(events.at(-1), ['halted', { reason: reason.message }]);
@@ -187,7 +188,7 @@ describe('internal errors', () => {
     for (const member of others) await waitUntil(() => member.cluster.status().role === 'follower');
     breakStore(first);
     await assert.rejects(first.kv.create('a', 'b'), { outcome: 'unknown' });
-    assert.ok((await first.stopped) instanceof QuorateError);
+    assert.ok((await first.stopped) instanceof StoreError);
     const [second] = others as readonly Member[] as [Member];
     await waitUntil(() => second.door.hasLeader() && second.cluster.status().leaderId !== first.cluster.status().id);
     await waitUntil(() => second.kv.put('c', 'd'), 'the next leader takes writes');

@@ -66,7 +66,7 @@ describe('the `join` callback', () => {
     };
     const { clusterId, id } = first.cluster.status();
     await assert.rejects(start({ name: 'b', join }), {
-      name: 'QuorateError',
+      name: 'StoreError',
       code: 'data-folder',
       outcome: 'rejected',
       message: new RegExp(
@@ -132,7 +132,7 @@ describe('the `join` callback', () => {
       [{ found: true }, /^the result of join: found is true; expected /],
     ];
     for (const [answer, message] of answers) {
-      const expected = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid', message };
+      const expected = { name: 'StoreError', code: 'invalid-argument', outcome: 'invalid', message };
       await assert.rejects(start({ dir, join: answering(answer) }), expected);
     }
     const member = await start({ dir });

@@ -80,7 +80,7 @@ const CHURNER = `
     const keys = Array.from({ length: 50 }, (_, n) => String(from + n).padStart(${KEY_BYTES}, 'k'));
     await Promise.all(keys.map((key) => member.kv.put(key, '')));
     const operation = { kind: 'delete', key: 'k', rangeEnd: 'l', returnPrevious: false };
-    await member.kv.compact((await member.kv.execute({ operation })).revision);
+    await member.kv.compact((await member.servedKv(undefined).execute({ operation })).revision);
   }
   const { revision } = member.cluster.status();
   await member.close();

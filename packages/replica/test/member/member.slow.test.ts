@@ -1,4 +1,5 @@
 /** Tests an embedded member through the API that programs use. The member runs in the test's own process. */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
@@ -7,7 +8,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/capabilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { type Member, type OpenOptions, open, openStandalone, QuorateError } from '../../src/index.js';
+import { type Member, type OpenOptions, open, openStandalone, StoreError } from '../../src/index.js';
 
 const folders: string[] = [];
 
@@ -174,15 +175,15 @@ describe('a single-member cluster', () => {
     });
   });
 
-  it('enforces the key size, value size and key count limits passed with a write', async () => {
-    await withMember({ dir: folder() }, async ({ kv }) => {
-      const limits = { keyBytesMax: 3, valueBytesMax: 4, keysMax: 2 };
-      await kv.create('a', '1234', { limits });
-      await kv.create('b', '', { limits });
-      await assert.rejects(kv.create('c', '', { limits }), { code: 'too-many-keys', outcome: 'rejected' });
-      await assert.rejects(kv.create('abcd', '', { limits }), { code: 'key-too-long' });
-      await assert.rejects(kv.put('a', '12345', { limits }), { code: 'value-too-long' });
-      assert.deepEqual(await kv.create('b', '', { limits }), { revision: 3, created: false });
+  it('enforces the key size, value size and key count limits of the HTTP API', async () => {
+    await withMember({ dir: folder() }, async (member) => {
+      const kv = member.servedKv({ keyBytesMax: 3, valueBytesMax: 4, keysMax: 2 });
+      await kv.create('a', '1234');
+      await kv.create('b', '');
+      await assert.rejects(kv.create('c', ''), { code: 'too-many-keys', outcome: 'rejected' });
+      await assert.rejects(kv.create('abcd', ''), { code: 'key-too-long' });
+      await assert.rejects(kv.put('a', '12345'), { code: 'value-too-long' });
+      assert.deepEqual(await kv.create('b', ''), { revision: 3, created: false });
     });
   });
 
@@ -205,7 +206,7 @@ describe('a single-member cluster', () => {
     await withMember({ dir: folder() }, async (member) => {
       for (const { kv } of [member, alone]) {
         for (const number of [2 ** 60, 1.5, Number.NaN, -(2 ** 60)]) {
-          await assert.rejects(kv.compact(number), { name: 'QuorateError', code: 'invalid-argument' });
+          await assert.rejects(kv.compact(number), { name: 'StoreError', code: 'invalid-argument' });
           await assert.rejects(kv.get('a', { revision: number }), { code: 'invalid-argument' });
           await assert.rejects(kv.range({ revision: number }), { code: 'invalid-argument' });
           await assert.rejects(kv.range({ limit: number }), { code: 'invalid-argument' });
@@ -213,8 +214,6 @@ describe('a single-member cluster', () => {
         }
         await assert.rejects(kv.compact(Number.MAX_SAFE_INTEGER), { code: 'future-revision' });
       }
-      const limits = { keyBytesMax: 3, valueBytesMax: 4, keysMax: Number.POSITIVE_INFINITY };
-      await assert.rejects(member.kv.put('a', '', { limits }), { name: 'QuorateError', code: 'invalid-argument' });
     });
     await alone.close();
   });
@@ -239,7 +238,7 @@ describe('a single-member cluster', () => {
     assert.equal(await member.stopped, undefined);
     await assert.rejects(member.kv.put('a', 'b'), { code: 'stopped', outcome: 'rejected' });
     await assert.rejects(member.kv.get('a'), { code: 'stopped' });
-    await assert.rejects(member.ready(), QuorateError);
+    await assert.rejects(member.ready(), StoreError);
   });
 });
 
@@ -248,7 +247,7 @@ describe('data directory checks', () => {
     const dir = folder();
     await withMember({ dir }, async () => {
       const message = /already open in this process.*; stop the member that uses it, or choose another directory/;
-      await assert.rejects(open({ dir }), { name: 'QuorateError', code: 'data-folder', kind: 'invalid', message });
+      await assert.rejects(open({ dir }), { name: 'StoreError', code: 'data-folder', kind: 'invalid', message });
     });
     await withMember({ dir }, () => Promise.resolve());
   });
@@ -308,7 +307,7 @@ describe('data directory checks', () => {
       instances.push(request.instance);
       return Promise.reject(new Error('nobody there'));
     };
-    const expected = { name: 'QuorateError', code: 'not-opened', outcome: 'rejected', message: 'nobody there' };
+    const expected = { name: 'StoreError', code: 'not-opened', outcome: 'rejected', message: 'nobody there' };
     await assert.rejects(open({ dir, join }), expected);
     await assert.rejects(open({ dir, join }), expected);
     assert.equal(instances.length, 2);
@@ -327,14 +326,14 @@ describe('data directory checks', () => {
         { listen: 'host.invalid:0', message: /host\.invalid/ },
       ];
       for (const { listen, message } of cases) {
-        const expected = { name: 'QuorateError', code: 'not-opened', outcome: 'rejected', message };
+        const expected = { name: 'StoreError', code: 'not-opened', outcome: 'rejected', message };
         await assert.rejects(open({ dir: folder(), peer: { listen, trustedNetwork: true } }), expected);
       }
       const members = ['a', 'b'].map((name, n) => ({ name, peerUrls: [`http://127.0.0.1:${n + 1}`] }));
       const cluster = { token: 't', members, state: 'new' } as const;
       const signal = AbortSignal.abort(new Error('not any more'));
       await assert.rejects(open({ dir: folder(), name: 'a', peer: { listen: '127.0.0.1:0' }, cluster, signal }), {
-        name: 'QuorateError',
+        name: 'StoreError',
         code: 'stopped',
         outcome: 'rejected',
         message: 'not any more',
@@ -392,7 +391,7 @@ describe('in-process cluster', () => {
       const follower = members.find((member) => member !== leader) as Member;
       await leader.cluster.remove(follower.cluster.status().id);
       const reason = await follower.stopped;
-      assert.equal(reason instanceof QuorateError && reason.code, 'removed');
+      assert.equal(reason instanceof StoreError && reason.code, 'removed');
       assert.equal((await leader.cluster.members()).length, 2);
     });
   });
@@ -403,7 +402,7 @@ describe('in-process cluster', () => {
       const others = members.filter((member) => member !== leader);
       await leader.cluster.remove(leader.cluster.status().id);
       const reason = await leader.stopped;
-      assert.equal(reason instanceof QuorateError && reason.code, 'removed');
+      assert.equal(reason instanceof StoreError && reason.code, 'removed');
       await others[0]?.kv.put('after', 'x');
       assert.equal((await others[1]?.kv.get('after'))?.value.toString(), 'x');
     });

@@ -1,7 +1,7 @@
 /** Tests the options of open(): their effects, and which values are refused. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { QuorateError } from '../../src/index.js';
+import { StoreError } from '../../src/index.js';
 import { memberSettings, type OpenOptions } from '../../src/member/arguments/options.js';
 
 function settingsOf(options: Partial<OpenOptions>): ReturnType<typeof memberSettings> {
@@ -27,7 +27,7 @@ describe('open() options', () => {
         assert.throws(
           () => settingsOf({ [name]: value }),
           (error) =>
-            error instanceof QuorateError &&
+            error instanceof StoreError &&
             error.message.includes(`${name} is`) &&
             error.message.includes('an integer from'),
           `${name}: ${value}`,
@@ -74,7 +74,7 @@ describe('open() options', () => {
     ];
     for (const [message, options] of wrong) {
       assert.throws(() => memberSettings(options as OpenOptions), {
-        name: 'QuorateError',
+        name: 'StoreError',
         code: 'invalid-argument',
         outcome: 'invalid',
         message: new RegExp(`^${message}`),
@@ -86,7 +86,7 @@ describe('open() options', () => {
   it('unknown values for `reads` and `historyMode` are rejected', () => {
     const wrong = [{ reads: 'fast' }, { historyMode: 'never' }] as unknown as readonly Partial<OpenOptions>[];
     for (const options of wrong) {
-      assert.throws(() => settingsOf(options), { name: 'QuorateError', code: 'invalid-argument' });
+      assert.throws(() => settingsOf(options), { name: 'StoreError', code: 'invalid-argument' });
     }
   });
 });

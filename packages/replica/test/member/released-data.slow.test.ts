@@ -14,7 +14,7 @@ import type { Store } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
 import { VERSIONS } from '@quorate/transport/wire';
 import { recoverWal } from '@quorate/wal';
-import { directDoor, type Member, open } from '../../src/index.js';
+import { type Member, open } from '../../src/index.js';
 import { readDirectoryState } from '../../src/starting.js';
 
 // Tests run from dist, but the fixtures are in the source directory.
@@ -84,7 +84,7 @@ function leasesIn(store: Pick<Store, 'leases'>): string[] {
 }
 
 function leasesOf({ door }: Member): string[] {
-  return leasesIn(directDoor(door).store());
+  return leasesIn(door.store());
 }
 
 /**
@@ -111,7 +111,7 @@ test('leases from version 0.3.0 stay unchanged until the cluster version is rais
       while (leasesOf(member).length > 3) await sleep(10);
       const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
       const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };
-      await new Promise((resolve) => directDoor(member.door).execute(command, resolve));
+      await new Promise((resolve) => member.door.execute(command, resolve));
       // The first snapshot that ends from now on may have begun before the grant.
       for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
@@ -168,7 +168,7 @@ test('data from version 0.5.0 opens intact, and only changes made after the upgr
         ['key false', 'leased true', 'logged false'],
       );
       assert.equal((await member.kv.get('key', { revision: 2 }))?.value.toString(), 'old');
-      const { dates } = directDoor(member.door).store() as Store;
+      const { dates } = member.door.store() as Store;
       assert.equal(dates.dateOf(8), undefined);
       assert.ok((dates.dateOf(revision) ?? 0) > startMs - 1000);
     } finally {

@@ -12,7 +12,7 @@ import { RestoredDirectory } from '@quorate/core';
 import { type DiskDone, DiskError, LockRenewer } from '@quorate/io';
 import type { Store } from '@quorate/store';
 import { freePorts, waitUntil } from '@quorate/testkit';
-import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
+import { inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
 
 const folders: string[] = [];
 const QUICK = { heartbeatMs: 20, electionMs: 1_000 };
@@ -40,7 +40,7 @@ function save(member: Member): Uint8Array[] {
 async function filled(): Promise<Member> {
   const member = await open({ dir: folder() });
   await Promise.all(Array.from({ length: 400 }, (_, i) => member.kv.put(`key${i % 300}`, `value${i}`)));
-  await member.kv.execute({
+  await member.servedKv(undefined).execute({
     operation: { kind: 'lease-grant', lease: 9n, ttlSeconds: 600, timeMs: 0 },
     limits: undefined,
   });
@@ -68,7 +68,7 @@ describe('snapshots', () => {
     it(`restoring a snapshot clears the CORRUPT alarm (bumpRevision: ${bumpRevision})`, async () => {
       const source = await withFilled(async (member) => {
         const operation = { kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 0 } as const;
-        await member.kv.execute({ operation, limits: undefined });
+        await member.servedKv(undefined).execute({ operation, limits: undefined });
         return save(member);
       });
       const dir = folder();
@@ -183,7 +183,9 @@ describe('restore()', () => {
 
   it('accepts a snapshot at the maximum revision only with `bumpRevision: 0`', async () => {
     const pieces = await withFilled(async (member) => {
-      await member.kv.execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
+      await member
+        .servedKv(undefined)
+        .execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
       return save(member);
     });
     await assert.rejects(restore({ source: pieces, dir: folder(), bumpRevision: 1 }), /at most 0$/);
@@ -213,7 +215,7 @@ describe('restore()', () => {
     });
     assert.equal(compacted, 1_402);
     assert.equal((await member.kv.put('key7', 'x')).revision, 1_403);
-    (directDoor(member.door).store() as Store).checkInvariants();
+    (member.door.store() as Store).checkInvariants();
     await member.close();
   });
 

@@ -13,7 +13,7 @@ test('`clusterVersionMax` must be a version that this release speaks', async (t)
   for (const clusterVersionMax of [VERSIONS.lowest - 1, VERSIONS.highest + 1]) {
     await assert.rejects(
       open({ dir, clusterVersionMax }),
-      /^QuorateError: clusterVersionMax is \d+; expected an integer/u,
+      /^StoreError: clusterVersionMax is \d+; expected an integer/u,
     );
   }
 });

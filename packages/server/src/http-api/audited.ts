@@ -6,7 +6,8 @@
  */
 
 import { LogRateLimiter } from '@quorate/io/node';
-import type { Cluster, Kv } from '@quorate/replica';
+import type { Cluster } from '@quorate/replica';
+import type { ServedKv } from '@quorate/replica/serving';
 import type { Audit } from '../auth/audit.js';
 import { describeBriefly, describeInFull, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import { auditIdentityOf, auditTrail } from '../auth/audit-trail.js';
@@ -33,14 +34,12 @@ type Descriptions<Api> = {
 const describeKey = (key: string | Uint8Array): object => ({ key: Buffer.from(key) });
 const describeMember = (ID?: number): object => ({ ID: BigInt(ID ?? 0) });
 
-export const KV_CHANGES: Descriptions<Kv> = {
+export const KV_CHANGES: Descriptions<ServedKv> = {
   get: undefined,
-  range: undefined,
   put: describeKey,
   create: describeKey,
   compareAndSet: describeKey,
   delete: describeKey,
-  compact: (revision) => ({ revision }),
   execute: ({ operation }) => operation,
 };
 

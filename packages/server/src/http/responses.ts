@@ -4,7 +4,8 @@
  */
 
 import { isAscii } from 'node:buffer';
-import { type ErrorCode, QuorateError } from '@quorate/replica';
+import type { MemberErrorCode } from '@quorate/replica/serving';
+import { isMemberError } from '@quorate/replica/serving';
 import { SMALL_BYTES } from '../budget/unread.js';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import { type HttpResponse, JSON_TYPE, TEXT } from './types.js';
@@ -197,10 +198,10 @@ const STATUS_BY_CODE = {
   disk: 500,
   'not-opened': 500,
   removed: 503,
-} as const satisfies Record<ErrorCode, number>;
+} as const satisfies Record<MemberErrorCode, number>;
 
 /** For these error codes, the HTTP API at /key sends a fixed response instead of the error's own message. */
-const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
+const TEXT_BY_CODE: Partial<Record<MemberErrorCode, HttpResponse>> = {
   'no-leader': NO_LEADER,
   'outcome-unknown': OUTCOME_UNKNOWN,
   timeout: TIMED_OUT,
@@ -211,7 +212,7 @@ const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
 
 /** Maps an error to a text response. Returns undefined for an unexpected error, which the caller must log. */
 export function textOfError(error: unknown): HttpResponse | undefined {
-  if (!(error instanceof QuorateError)) return undefined;
+  if (!isMemberError(error)) return undefined;
   // If the write may have been applied, report an unknown outcome rather than a rejection.
   if (error.outcome === 'unknown') return OUTCOME_UNKNOWN;
   const status = STATUS_BY_CODE[error.code];
@@ -220,7 +221,7 @@ export function textOfError(error: unknown): HttpResponse | undefined {
 
 /** Maps an error to a JSON response. Returns undefined for an unexpected error, as textOfError() does. */
 export function jsonOfError(error: unknown): HttpResponse | undefined {
-  if (!(error instanceof QuorateError)) return undefined;
+  if (!isMemberError(error)) return undefined;
   if (error.outcome === 'unknown') return jsonError(504, 'outcome-unknown', error.message);
   return jsonError(STATUS_BY_CODE[error.code], error.code, error.message);
 }

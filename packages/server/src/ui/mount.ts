@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { KeptStore, Store } from '@quorate/api';
-import { Checks, isObject, type OptionChecks } from '@quorate/api/arguments';
+import { checks, isObject, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { KEPT_STORE } from '@quorate/api/internal';
 import type { Member } from '@quorate/replica';
@@ -20,7 +20,6 @@ type Embedded =
   | (Store & { readonly isHost: boolean })
   | KeptStore<Store & (Pick<Member, 'door' | 'cluster'> | { readonly isHost: boolean })>;
 
-const checks = new Checks(invalid);
 const matching = (allowed: string, isValid: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
   checks.listOf(
     checks.kind<string>(allowed, (value) => typeof value === 'string' && isValid(value)),

@@ -75,7 +75,7 @@ test('existing clients log in automatically after authentication is enabled', as
   t.after(() => page.close());
   await Promise.all([renewing.kv.get('a'), saving.kv.get('a')]);
   await setUpAuth(server);
-  assert.equal(await renewing.client.leases.keepAliveOnce(LEASE), 1000);
+  assert.equal(await renewing.leases.keepAliveOnce(LEASE), 1000);
   assert.equal((await saving.client.maintenance.snapshot().next()).done, false);
   assert.equal(String((await page.kv.get('mine'))?.value), '0');
 });

@@ -1,4 +1,5 @@
 /** Tests which tokens a cluster accepts: its own, and JSON Web Tokens that are meant for it. */
+
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { describe, it } from 'node:test';
@@ -6,6 +7,7 @@ import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
 import { type AuthState, NO_AUTH, PROVISIONAL_KEY_BYTES } from '@quorate/store';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { assertEtcdError, bytes, call, runEtcd, until, WatchCall } from '@quorate/testkit/servers/server';
@@ -68,7 +70,7 @@ describe('tokens signed by the cluster', () => {
     await watching.next();
     const client = new Client({ endpoints: [server.address], auth: { user: 'reader', password: PASSWORD } });
     t.after(() => client.close());
-    const resumed = client.watch({ key: 'mine' })[Symbol.asyncIterator]().next();
+    const resumed = storeOf(client).watch({ key: 'mine' })[Symbol.asyncIterator]().next();
     await until(() => server.member.metrics().watchers === 2, 'both watches are open');
     assert.match((await rotate('--user', `writer:${PASSWORD}`)).err, /permission denied/u);
     const rotated = await rotate('--user', `root:${PASSWORD}`);

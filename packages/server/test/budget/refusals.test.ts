@@ -1,8 +1,10 @@
 /** Tests that a refusal for lack of room passes, has had no effect, and concerns one member. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { budgetForHeap } from '../../src/budget/budget.js';
@@ -18,30 +20,30 @@ test('requests that are retried because the memory budget is full are applied on
   const { memory } = server.budget;
   const { limit } = memory;
   const client = clientOf(t, [server]);
-  const lease = await client.leases.grant(60);
+  const lease = await storeOf(client).leases.grant(60);
   const calls = [
-    () => client.kv.put('a', '1'),
-    () => client.leases.keepAliveOnce(lease.id),
-    () => client.watch({ key: 'a' }).batches().next(),
+    () => storeOf(client).kv.put('a', '1'),
+    () => storeOf(client).leases.keepAliveOnce(lease.id),
+    () => storeOf(client).watch({ key: 'a' }).batches().next(),
   ];
   for (const call of calls) {
     Object.assign(memory, { limit: 0, refusals: 0 });
     await Promise.all([call(), until(() => memory.refusals > 2).then(() => (memory.limit = limit))]);
   }
-  assert.equal((await client.kv.get('a'))?.version, 1);
+  assert.equal((await storeOf(client).kv.get('a'))?.version, 1);
 });
 
 test('a write fails with an "unavailable" error if the memory budget stays full', async (t) => {
   const server = await runEtcd(t);
   server.budget.memory.limit = 0;
-  const { kv } = clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 });
+  const { kv } = storeOf(clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 }));
   await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', code: 'busy', message: /^too many requests and/ });
 });
 
 test('a client fails over when a member has reached its connection limit', async (t) => {
   const [full, free] = [await runEtcd(t), await runEtcd(t)];
   full.budget.connections.limit = 0;
-  await clientOf(t, [full, free]).kv.put('a', '1');
+  await storeOf(clientOf(t, [full, free])).kv.put('a', '1');
   assert.equal((await free.member.kv.get('a'))?.version, 1);
 });
 
@@ -68,7 +70,7 @@ test('a 256 MiB heap supports 3,000 connections and 10,000 watches for one user'
   const { memory, connections } = server.budget;
   const client = clientOf(t, [server], { auth: { user: 'reader', password: PASSWORD } });
   const watch = (): Promise<unknown> =>
-    client
+    storeOf(client)
       .watch({ key: 'shared'.padEnd(50, 'k') })
       .batches()
       .next();

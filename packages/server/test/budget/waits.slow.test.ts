@@ -261,7 +261,7 @@ test('the oldest readiness probe fails when too many probes are waiting for the 
   const { member } = await runEtcd(t);
   let answer: ((value: undefined) => void) | undefined;
   const read = new Promise<undefined>((resolve) => (answer = resolve));
-  const stalled = { ...member, kv: { ...member.kv, get: () => read } };
+  const stalled = { ...member, kv: { get: () => read } as unknown as typeof member.kv };
   const health = new HealthChecks();
   const life = { member: stalled, stopping: false };
   const probes = Array.from({ length: 513 }, () => health.readyz(life, 'linearizable_read', ''));

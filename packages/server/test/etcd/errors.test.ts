@@ -1,13 +1,15 @@
 /** Tests how each of a member's errors appears to an etcd client. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClientError } from '@quorate/client';
+import { StoreError } from '@quorate/client';
+import { grpcError } from '@quorate/client/errors';
 import { etcdErrorNameOf, GRPC_CODES } from '@quorate/proto';
-import { type ErrorCode, QuorateError } from '@quorate/replica';
+import type { MemberErrorCode } from '@quorate/replica/serving';
 import { errorFailure } from '../../src/etcd/common/errors.js';
 
 /** Expected status codes and messages, exactly as etcd 3.7 sends them. */
-const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_CODES, text: string]>> = {
+const EXPECTED: Readonly<Record<MemberErrorCode, readonly [code: keyof typeof GRPC_CODES, text: string]>> = {
   'no-leader': ['UNAVAILABLE', 'etcdserver: no leader'],
   'not-leader': ['FAILED_PRECONDITION', 'etcdserver: not leader'],
   'outcome-unknown': ['UNAVAILABLE', 'etcdserver: request timed out, possibly due to previous leader failure'],
@@ -51,7 +53,7 @@ const OWN_REFUSALS: Record<string, string> = { 'answer-too-large': 'AnswerTooLar
 
 for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   test(`${code} is reported as "${text}"`, () => {
-    const error = new QuorateError(code as ErrorCode, 'rejected', 'message');
+    const error = new StoreError(code as MemberErrorCode, 'rejected', 'message');
     const status = code === 'answer-too-large' && { httpStatus: 413 };
     const refusal = OWN_REFUSALS[code] ?? etcdErrorNameOf(text);
     assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], refusal, message: text, ...status });
@@ -60,7 +62,7 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
 
 test('the client reports "answer-too-large" when the response to a write exceeds the size limit', () => {
   const { code, message } = errorFailure(
-    new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
+    new StoreError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
   );
-  assert.equal(new ClientError(code, 'unknown', message).code, 'answer-too-large');
+  assert.equal(grpcError(code, 'unknown', message).code, 'answer-too-large');
 });

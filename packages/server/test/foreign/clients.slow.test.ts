@@ -2,6 +2,7 @@
  * Tests etcdctl and etcd's clients in other languages over TLS, logging in with a client certificate, a password, or
  * both. The clients must also share locks and elections with `quorate/client`.
  */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -12,6 +13,7 @@ import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
 import { type IssuedFiles, waitUntil } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { Etcd3 } from 'etcd3';
 import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
@@ -106,7 +108,7 @@ async function takesTurns(client: ClientProgram, { byCertificate, worker, store 
   assert.equal(await client.ask(connectCall({ endpoint: byCertificate, certificate: worker })), 'done');
   const lined = (name: string, count: number) =>
     waitUntil(
-      async () => (await store.client.kv.range({ prefix: `${name}/` })).count === count,
+      async () => (await storeOf(store.client).kv.range({ prefix: `${name}/` })).count === count,
       `${count} wait for ${name}`,
     );
   const order: string[] = [];

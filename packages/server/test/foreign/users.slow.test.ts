@@ -5,6 +5,7 @@
  * packages/server/dist/test/foreign/users.slow.test.js`. The comparison covers every combination of caller and request
  * in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI builds 3.7.
  */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -13,6 +14,7 @@ import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { optionalTool } from '@quorate/testkit/common/tools';
 import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/auth-server';
 import { type PermissionRow, ROWS } from '@quorate/testkit/servers/permission-table';
@@ -70,7 +72,7 @@ describe('third-party clients with password authentication', () => {
       await assert.rejects(Promise.resolve(bert.put('b').value('x')), /permission denied/u);
       const watcher = await bert.watch().prefix('a/').create();
       const seen = new Promise((resolve) => watcher.once('put', ({ value }) => resolve(value.toString())));
-      await boss.kv.put('a/2', 'two');
+      await storeOf(boss).kv.put('a/2', 'two');
       assert.equal(await seen, 'two');
       // Cancel the watcher, or etcd3 keeps trying to reconnect after the server stops.
       await watcher.cancel();

@@ -463,12 +463,12 @@ test('/cluster/raise-revision raises the revision above a given non-negative int
 test('/health reports an alarm raised by another member even if this member is lagging', async () => {
   const { api, member } = setUp();
   // Simulate a member that lags behind the cluster: it learns of the no-space alarm only when a read makes it catch up.
-  const kv = { ...member.kv };
+  const get = member.kv.get.bind(member.kv);
   Object.assign(member.kv, {
-    get: async (...args: Parameters<typeof kv.get>) => {
+    get: async (...args: Parameters<typeof get>) => {
       const operation = { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 2 } as const;
       member.door.execute({ operation, limits: undefined }, () => {});
-      return await kv.get(...args);
+      return await get(...args);
     },
   });
   assert.match((await call(api, 'GET', '/health')).body, /ALARM NOSPACE/);

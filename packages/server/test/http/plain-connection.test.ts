@@ -46,7 +46,7 @@ async function answerTo(connection: RawConnection, bytes: string): Promise<strin
 /** Opens a connection and requests more data than the socket buffers can hold, without reading any of it. */
 async function askedWithoutReading(address: string, member: FakeMember): Promise<RawConnection> {
   const value = Buffer.alloc(8 * 1024 * 1024, 'v');
-  const big = { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1 };
+  const big = { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n };
   member.entries.set('big', big);
   // A large value is read again from the door's store, which the fake member keeps apart. It has the value once after
   // each read.

@@ -58,7 +58,7 @@ test('an alarm is listed as a problem, with the same advice as in `quorate statu
     member: store.cluster.status().id,
     alarm: 'no-space',
   } as const;
-  await store.kv.execute({ operation, limits: undefined });
+  await store.servedKv(undefined).execute({ operation, limits: undefined });
   const { health, problems, members } = (await firstWithWatchers(page)).overview;
   assert.deepEqual([health.level, health.state, members[0]?.figures?.release], ['bad', 'refusing', QUORATE_VERSION]);
   assert.match(`${problems[0]?.title}: ${problems[0]?.remedy}`, /^alarm NOSPACE at \w+: .* raise QUORATE_QUOTA/);

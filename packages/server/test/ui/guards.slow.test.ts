@@ -8,7 +8,6 @@ import { connect } from 'node:net';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { failure } from '@quorate/core';
-import { directDoor } from '@quorate/replica';
 import type { ServedDoor } from '@quorate/replica/serving';
 import { waitUntil } from '@quorate/testkit';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
@@ -135,7 +134,7 @@ test('an open stream ends with an error when the member is quarantined', async (
   };
   const changes: Partial<ServedDoor> = { onQuarantine };
   const { page, store } = await serveCalls(t, CALLS, {
-    member: ({ door, cluster }) => ({ cluster, door: doorWith(directDoor(door), changes) }),
+    member: ({ door, cluster }) => ({ cluster, door: doorWith(door, changes) }),
   });
   await store.kv.put('k', 'before');
   const watch = await page.stream('test/watch', { key: 'k' });
@@ -160,7 +159,7 @@ test('a member does not serve keys until it has caught up with the cluster', asy
           hasLeader: () => false,
           read: (_: unknown, done: (result: typeof noLeader) => void) => done(noLeader),
         };
-        return isOpen ? { cluster, door: doorWith(directDoor(door), cutOff) } : undefined;
+        return isOpen ? { cluster, door: doorWith(door, cutOff) } : undefined;
       },
     },
   );

@@ -14,7 +14,9 @@ import { browse } from '../../src/ui/keys/browsing.js';
 
 async function fill(store: MemberStore, keys: readonly string[], value = 'secret'): Promise<number> {
   const success = keys.map((key) => putOf(key, Buffer.from(value)));
-  await store.kv.execute({ operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined });
+  await store
+    .servedKv(undefined)
+    .execute({ operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined });
   return store.door.header.revision;
 }
 

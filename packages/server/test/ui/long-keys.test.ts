@@ -27,7 +27,7 @@ test('folder listings and history entries include fewer keys when the keys are v
   const { children, next } = await page.call('keys/children', { prefix: 'a/', separators: ['/'] });
   assert.deepEqual([children.length, next.text === keys[2]], [2, true]);
   const operation = { kind: 'delete', key: 'a/', rangeEnd: 'a0', returnPrevious: false } as const;
-  await store.kv.execute({ operation, limits: undefined });
+  await store.servedKv(undefined).execute({ operation, limits: undefined });
   const { changes } = await page.call('keys/changes', { prefix: 'a/' });
   assert.deepEqual([changes.length, changes[0].count, changes[0].keys.length], [1, 5, 2]);
 });

@@ -1,7 +1,9 @@
 /** A client that keeps writing new keys, and remembers which writes were acknowledged. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 
 /** Milliseconds between two writes, which leave CPU time to the members. */
 const PAUSE_MS = 20;
@@ -32,7 +34,7 @@ export class SteadyWriter {
     for (let number = 0; !this.#isStopping; number += 1) {
       const key = `${this.#prefix}${number}`;
       try {
-        await client.kv.put(key, key, { deadlineMs });
+        await storeOf(client).kv.put(key, key, { deadlineMs });
         this.acknowledged.push(key);
       } catch (error) {
         this.errors.push(error);
@@ -55,7 +57,7 @@ export class SteadyWriter {
 
   /** Returns the acknowledged keys that the client does not find with their values. */
   async missingAt(client: Client, keys: readonly string[] = [...this.acknowledged]): Promise<readonly string[]> {
-    const { keyValues } = await client.kv.range({ prefix: this.#prefix });
+    const { keyValues } = await storeOf(client).kv.range({ prefix: this.#prefix });
     const found = new Set(keyValues.filter(({ key, value }) => key.equals(value)).map(({ key }) => key.toString()));
     return keys.filter((key) => !found.has(key));
   }

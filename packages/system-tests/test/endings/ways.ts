@@ -1,18 +1,12 @@
 /** The three ways in which a program gets its store, and what a test can do to each behind the program's back. */
+
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Store } from '@quorate/api';
 import { type ClientStore, connect } from '@quorate/client';
-import {
-  type MemberStore,
-  open,
-  parseConfig,
-  type RestoredMember,
-  type RunningServer,
-  restore,
-  startServer,
-} from '@quorate/library';
+import { type MemberStore, open, parseConfig, type RunningServer, restore, startServer } from '@quorate/library';
+import type { RestoredMember } from '@quorate/replica';
 import { freePorts, TestCa, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 

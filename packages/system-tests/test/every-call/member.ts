@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { serialize } from 'node:v8';
 import { runCli } from '@quorate/cli/program';
 import { loadMemberModules } from '@quorate/cli/serve/open-member';
-import { Client } from '@quorate/client';
+import { Client, ClientStore } from '@quorate/client';
 import { type Member, openStandalone } from '@quorate/replica';
 import { SeededRandom } from '@quorate/simulator';
 import { isUserCodeError } from '@quorate/testkit';
@@ -105,7 +105,10 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
     member.cluster.status().members.some((one) => one.id === id && endpoints.includes(one.clientAddress));
   const caller = new Caller({ surface, random, about, journal, mustStay });
   caller.adopt('replica.Member', member);
-  caller.adopt('client.Client', new Client({ endpoints: [...endpoints] }));
+  const { client, kv, leases } = new ClientStore(new Client({ endpoints: [...endpoints] }));
+  caller.adopt('client.Client', client);
+  caller.adopt('api.Kv', kv);
+  caller.adopt('api.Leases', leases);
   const socketFile = `${home}.socket`;
   rmSync(socketFile, { force: true });
   const server = createServer((socket) => {

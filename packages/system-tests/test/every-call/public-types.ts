@@ -36,7 +36,7 @@ export interface Field {
 }
 
 export interface ObjectShape {
-  /** Type name, qualified by its package, such as `client.Kv`. */
+  /** Type name, qualified by its package, such as `api.Kv`. */
   readonly name: string;
   readonly fields: readonly Field[];
   /** Value type of the index signature, if there is one. */

@@ -2,6 +2,7 @@
  * Three member processes call every public function while being killed at random. At the end, and again after a
  * restart, every member's state must match a simple model.
  */
+
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import path from 'node:path';
@@ -12,6 +13,7 @@ import { deserialize } from 'node:v8';
 import { Client } from '@quorate/client';
 import { SeededRandom } from '@quorate/simulator';
 import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import type { Orders, Report, Task } from './member.js';
 import { PossibleStores, type Written } from './possible-stores.js';
 import { readSurface } from './public-types.js';
@@ -231,7 +233,7 @@ class Run {
 async function contentsAt(address: string): Promise<string[]> {
   const client = new Client({ endpoints: [address] });
   try {
-    const { revision, keyValues } = await client.kv.range();
+    const { revision, keyValues } = await storeOf(client).kv.range();
     const { compactRevision } = await client.maintenance.hash();
     const keys = keyValues.map(({ key, value, createRevision, modRevision, version, lease }) =>
       JSON.stringify([
@@ -243,7 +245,7 @@ async function contentsAt(address: string): Promise<string[]> {
         String(lease),
       ]),
     );
-    const leases = (await client.leases.list()).map(String);
+    const leases = (await storeOf(client).leases.list()).map(String);
     // As in etcd, a member that has never compacted reports -1 as its compacted revision.
     return [
       `revision ${revision}`,

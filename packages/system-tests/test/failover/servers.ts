@@ -1,10 +1,12 @@
 /** The stage with three servers, to which the program connects. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
 import { Client, type ClientOptions } from '@quorate/client';
 import type { MemberStatus } from '@quorate/replica';
 import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { sendRequest } from '@quorate/testkit/processes/http-call';
 import { VERSIONS } from '@quorate/transport/wire';
 import { shortLivedCommand } from '../common/support.js';
@@ -101,7 +103,7 @@ async function fill(scene: Scene, member: ProcessMember, program: ProcessMember)
   const filling = Array.from({ length: connectionsMaxOf(scene) }, async () => {
     const client = new Client({ ...optionsOf(scene, [member.address], 'app'), backoffMaxMs: 50 });
     scene.cleanups.push(() => client.close());
-    await waitUntil(() => client.watch({ key: 'app/none' }).batches().next(), 'another client has a place');
+    await waitUntil(() => storeOf(client).watch({ key: 'app/none' }).batches().next(), 'another client has a place');
   });
   await Promise.all(filling);
   program.resume();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Store } from '@quorate/api';
 import type * as Library from '@quorate/client';
-import type { Client, ClientOptions, Lock } from '@quorate/client';
+import type { ClientOptions, Lock } from '@quorate/client';
 import type { ClusterOptions } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import type { Cell } from './table.js';
@@ -44,16 +44,14 @@ export async function enter({ way, connect: options, open: openOptions }: Plan):
   if (way === 'command-line') return await throughCommands(options);
   const library = (await bundle('client')) as typeof Library;
   if (way !== 'client') return throughStore(await library.connect(options));
-  const client = new library.Client(options);
-  // A Client has no recipes, so a store runs them on the client's connections.
-  return throughStore(new library.ClientStore(client), client);
+  return throughStore(new library.ClientStore(new library.Client(options)));
 }
 
-function throughStore(store: Store, client?: Client): WayIn {
-  const { kv } = client ?? store;
+function throughStore(store: Store): WayIn {
+  const { kv } = store;
   const watch = async (onChange: (change: Change) => void): Promise<void> => {
     const range = { prefix: 'app/', startRevision: 1 };
-    for await (const { keyValue } of client?.watch(range) ?? store.watch(range)) {
+    for await (const { keyValue } of store.watch(range)) {
       onChange({ key: String(keyValue.key), value: String(keyValue.value) });
     }
   };

@@ -8,7 +8,7 @@ import type { Project } from './projects.js';
 const JOBS = `
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AnyStore, Job } from 'quorate';
+import type { Store, Job } from 'quorate';
 
 const exists = (variable: string) => existsSync(/* turbopackIgnore: true */ process.env[variable] ?? '');
 
@@ -29,7 +29,7 @@ export const probes = {
     throw new Error('the secret is missing');
   },
   // The log has reserved space, so small writes would notice a full disk only after a long time.
-  async writer(store: AnyStore, signal: AbortSignal) {
+  async writer(store: Store, signal: AbortSignal) {
     while (process.env.FILLER_FILE && !signal.aborted) {
       if (exists('FILLER_FILE')) await store.kv.put('large', 'x'.repeat(2 ** 20)).catch(() => {});
       await sleep(50);

@@ -11,6 +11,7 @@ import { Worker } from 'node:worker_threads';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, TestCa, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { shortLivedCommand } from '../common/support.js';
 import { allTargets, CarelessClient, LARGE, type Target } from './careless-client.js';
@@ -90,7 +91,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
   const root = new Client({ endpoints: [leader.address], auth: { user: 'root', password: PASSWORD } });
   t.after(() => root.close());
   const [anna, bert] = await addUsers(root);
-  for (let count = 0; count < 8; count += 1) await root.kv.put(`${LARGE}${count}`, 'v'.repeat(MIB));
+  for (let count = 0; count < 8; count += 1) await storeOf(root).kv.put(`${LARGE}${count}`, 'v'.repeat(MIB));
   const elections = await metric(leader, 'etcd_server_leader_changes_seen_total');
   const limit = await requestBytes(leader, 'limit');
   const workerData = { address: leader.address, token: bert };

@@ -95,7 +95,7 @@ async function embed(day: TestContext, library: { readonly open: typeof open }):
       ...['--allow-net'].filter((flag) => known.has(flag)),
     ];
     const counter = node(t, [...flags, 'counter.mjs', 'restricted'], { NODE_OPTIONS: '' });
-    const [first] = await counter.prints(/counted 1|QuorateError: .*\r?\n/);
+    const [first] = await counter.prints(/counted 1|StoreError: .*\r?\n/);
     if (first === 'counted 1') t.skip('needs a Node.js whose permission model forbids syncing');
     else assert.match(first, /under --permission: start without that flag/);
   });

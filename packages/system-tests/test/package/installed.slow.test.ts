@@ -160,7 +160,7 @@ test('import and require() return the same classes, and the package loads withou
     })).then(async () => {
       const store = (await import('quorate/testing')).testStore();
       const error = await store.kv.put('a', 'b', { lease: 7n }).catch((thrown) => thrown);
-      console.log(error instanceof require('quorate').StoreError, error instanceof require('quorate/client').ClientError);
+      console.log(error instanceof require('quorate').StoreError, error instanceof require('quorate/client').StoreError);
     });`;
   writeFileSync(path.join(at, 'both.cjs'), script);
   for (const flags of [[], ['--no-experimental-require-module']]) {
@@ -234,11 +234,11 @@ test('the client and a three-member cluster work together when run from the inst
   });
   try {
     const at = path.join(folder, 'user');
-    const script = `import { Client } from 'quorate/client';
-      const client = new Client({ endpoints: ${JSON.stringify(cluster.addresses())} });
-      await client.kv.put('a', 'b');
-      console.log((await client.kv.get('a')).value.toString());
-      await client.close();`;
+    const script = `import { connect } from 'quorate/client';
+      const store = await connect(${JSON.stringify(cluster.addresses())});
+      await store.kv.put('a', 'b');
+      console.log((await store.kv.get('a')).value.toString());
+      await store.close();`;
     writeFileSync(path.join(at, 'client.mjs'), script);
     assert.equal(await run(process.execPath, ['client.mjs'], at), 'b\n');
   } finally {
@@ -303,10 +303,11 @@ function errorsOfFormerCompiler(file: string, words: readonly string[]): string 
   return compiler.formatDiagnostics([...errors, ...found], compiler.createCompilerHost(options));
 }
 
-test('the type declarations accept correct uses of each recipe and reject incorrect uses', async () => {
+test('the type declarations accept correct annotations and uses of each recipe, and reject incorrect ones', async () => {
   const at = path.join(folder, 'user');
   const file = path.join(at, 'programs.ts');
-  cpSync(path.join(ROOT, 'packages', 'api', 'test', 'typed', 'programs.ts'), file);
+  const programs = ['programs.ts', 'annotations.ts'];
+  for (const name of programs) cpSync(path.join(ROOT, 'packages', 'api', 'test', 'typed', name), path.join(at, name));
   const types = ['--typeRoots', path.join(ROOT, 'node_modules', '@types'), '--types', 'node', '--skipDefaultLibCheck'];
   // Dependencies need esModuleInterop. Users are assumed to have this option, because `tsc --init` sets it.
   const options = ['--noEmit', '--strict', '--target', 'es2022', '--esModuleInterop', ...types];
@@ -314,7 +315,7 @@ test('the type declarations accept correct uses of each recipe and reject incorr
     ['nodenext', 'nodenext'],
     ['esnext', 'bundler'],
   ] as const) {
-    const words = [...options, '--module', module, '--moduleResolution', resolution, 'programs.ts'];
+    const words = [...options, '--module', module, '--moduleResolution', resolution, ...programs];
     // The compiler prints its errors to standard output.
     const shown = await run(linked(ROOT, 'tsc'), words, at).catch((error: unknown) =>
       String((error as { readonly stdout?: string }).stdout),

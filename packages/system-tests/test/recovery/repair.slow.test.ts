@@ -1,4 +1,5 @@
 /** Three members with TLS, users and a join token each suffer a flipped bit while a client writes. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { Client } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE, STEADY_ENV } from '@quorate/testkit';
 import { flipBitOf } from '@quorate/testkit/common/damage';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { SteadyWriter } from '../common/steady-writer.js';
 import { shortLivedCommand } from '../common/support.js';
@@ -50,9 +52,9 @@ describe('repair of corrupted data', () => {
   async function hasEverything(member: ProcessMember): Promise<void> {
     await writer.goesOn();
     const client = clientOf(member);
-    await cluster.waitFor(() => client.kv.get('flipped'), `${member.name} serves`);
+    await cluster.waitFor(() => storeOf(client).kv.get('flipped'), `${member.name} serves`);
     assert.deepEqual(await writer.missingAt(client), []);
-    assert.equal(String((await client.kv.get('flipped'))?.value), VALUE);
+    assert.equal(String((await storeOf(client).kv.get('flipped'))?.value), VALUE);
   }
 
   before(async () => {
@@ -75,12 +77,12 @@ describe('repair of corrupted data', () => {
     await cluster.addMember({ env: { QUORATE_FILE_CHECK_INTERVAL: '1s' } });
     for (const member of cluster.members) member.start();
     await voters();
-    await clientOf(...cluster.members).kv.put('flipped', VALUE);
+    await storeOf(clientOf(...cluster.members)).kv.put('flipped', VALUE);
     writer = new SteadyWriter(clientOf(...cluster.members), 'app/', WRITE_PAUSE_MS);
     // Damage is told from a torn write by the frames after it, so each log must go on after the value.
     await writer.goesOn();
     for (const member of cluster.members) {
-      await cluster.waitFor(() => clientOf(member).kv.get('flipped'), 'all have it');
+      await cluster.waitFor(() => storeOf(clientOf(member)).kv.get('flipped'), 'all have it');
     }
   });
 

@@ -2,11 +2,13 @@
  * Follows docs/operating/emergencies/lost-majority.md with the last of three members, before and after a restart of
  * that member.
  */
+
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { describe, test } from 'node:test';
 import { Client } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { PROCESS_MODES } from '@quorate/testkit/servers/modes';
 
@@ -29,7 +31,7 @@ describe('backups after quorum loss', { concurrency: true }, () => {
           evidence: () => JSON.stringify(status),
         });
       const client = new Client(mode.clientOptions([endpoint]));
-      for (let n = 0; n < KEYS; n += 1) await client.kv.put(`k${n}`, 'x');
+      for (let n = 0; n < KEYS; n += 1) await storeOf(client).kv.put(`k${n}`, 'x');
       await client.close();
       assert.equal(keysOf(await save()), KEYS);
 

@@ -1,10 +1,12 @@
 /** A fleet behind one address keeps working while its login changes, by the manual's steps. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClientError, type ClientOptions, type ClientStore, connect } from '@quorate/client';
+import { type ClientOptions, type ClientStore, connect, StoreError } from '@quorate/client';
 import { type ProcessCluster, STEADY_ENV, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { startCluster } from '../common/support.js';
@@ -46,7 +48,7 @@ async function startInstance(store: ClientStore, name: string, problems: string[
   );
   keep('the worker', () => store.queue(`${name}/mail`).work(({ value }) => void seen.jobs.push(value)));
   // A slow machine may miss a run, which is no problem of the login.
-  const onError = (error: unknown): void => void (error instanceof ClientError && note('a run')(error));
+  const onError = (error: unknown): void => void (error instanceof StoreError && note('a run')(error));
   keep('the schedule', () => store.schedule(`${name}/report`, '* * * * * *', () => void (seen.runs += 1), { onError }));
   keep('the calls', async () => {
     for (;;) {
@@ -143,7 +145,7 @@ test('enabling authentication or changing a password, role or signing key does n
     const { keyValues } = await root.kv.range({ prefix: `${name}/lock/`, sort: { by: 'create' } });
     let least = Infinity;
     await waitUntil(async () => {
-      const { remainingSeconds } = await root.client.leases.timeToLive(keyValues[0]?.lease ?? 0n);
+      const { remainingSeconds } = await storeOf(root.client).leases.timeToLive(keyValues[0]?.lease ?? 0n);
       least = Math.min(least, remainingSeconds);
       return remainingSeconds > least;
     }, `the lock of ${name} is renewed`);

@@ -2,11 +2,13 @@
  * Tests that a member which has missed changes to users lets nobody in, and that an operator can still back up a lone
  * survivor.
  */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { type ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { type PermissionRow, ROWS, type RouteCall } from '@quorate/testkit/servers/permission-table';
 import { ProtocolClients } from '@quorate/testkit/servers/protocol-clients';
@@ -69,7 +71,10 @@ describe('authentication on a restarted member', () => {
   }
 
   it('anonymous requests are rejected if authentication was enabled while the member was down', async (t) => {
-    const { auth, kv } = clientOf(t, laggard);
+    const {
+      client: { auth },
+      kv,
+    } = storeOf(clientOf(t, laggard));
     for (const user of ['root', 'anna']) {
       await auth.addUser(user, PASSWORD);
       await auth.grantRole(user, 'root');

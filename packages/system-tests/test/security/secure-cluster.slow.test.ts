@@ -1,4 +1,5 @@
 /** Third-party clients use a cluster with mutual TLS on both ports while its certificates are rotated. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { type ConnectionOptions, connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
 import { EtcdServers, freePorts, ProcessMember, QUORATE_ETCD, STEADY_FLAGS, TestCa, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { optionalTool, skipWithout } from '@quorate/testkit/common/tools';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Etcd3 } from 'etcd3';
@@ -56,7 +58,7 @@ test('clients with certificates see no failures while member certificates are ro
   const steady = new Client({ endpoints, tls });
   t.after(() => steady.close());
   for (const one of servers.members) one.start();
-  await steady.kv.put('a', 'b', { deadlineMs: 30_000 });
+  await storeOf(steady).kv.put('a', 'b', { deadlineMs: 30_000 });
 
   await t.test('etcdctl reads a key using a client certificate', { skip: skipWithout('etcdctl') }, async () => {
     const flags = ['--cacert', ca.caFile, '--cert', alice.certFile, '--key', alice.keyFile];
@@ -84,8 +86,8 @@ test('clients with certificates see no failures while member certificates are ro
       // Each call opens a new connection, so a handshake may happen while the certificate and key files are half
       // replaced.
       const client = new Client({ endpoints: [endpoints[done.calls % endpoints.length] ?? ''], tls });
-      await client.kv.put(`load/${index}`, 'x');
-      await Promise.all([client.close(), steady.kv.get('a'), etcd3.put('c').value('d')]);
+      await storeOf(client).kv.put(`load/${index}`, 'x');
+      await Promise.all([client.close(), storeOf(steady).kv.get('a'), etcd3.put('c').value('d')]);
       done.calls += 1;
     }
   });

@@ -2,6 +2,7 @@
  * Three members with TLS and users go through the life of a cluster while a client writes. An anonymous caller polls
  * every member from before its first start, and must never be served.
  */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:https';
@@ -11,6 +12,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { SteadyWriter } from '../common/steady-writer.js';
 import { shortLivedCommand } from '../common/support.js';
@@ -142,7 +144,10 @@ describe('cluster lifecycle with security enabled', () => {
 
   it('the root user can send requests as soon as the cluster is ready', async () => {
     await start(...cluster.members);
-    const { auth, kv } = clientOf(cluster.members);
+    const {
+      client: { auth },
+      kv,
+    } = storeOf(clientOf(cluster.members));
     await kv.put('secret', 'only for root');
     await auth.addRole('app');
     await auth.grantPermission('app', 'readwrite', { prefix: 'app/' });
@@ -168,16 +173,16 @@ describe('cluster lifecycle with security enabled', () => {
   it('a member whose certificate is revoked is disconnected and can be replaced', async () => {
     const revoked = cluster.member('node5');
     const atRevoked = clientOf([revoked]);
-    await atRevoked.kv.get('secret');
+    await storeOf(atRevoked).kv.get('secret');
     await command('certificates', '--revoke', 'node5', '--dir', dir);
     // The probe below also fails if node5 has only stalled, so each member must first have read the list for both its
     // ports.
     await cluster.waitFor(() => cluster.members.every(hasReloaded), 'all members know of the revocation');
     const hasLeader = async (): Promise<boolean> => (await call(revoked, ['GET', '/readyz']))?.status === 200;
     await cluster.waitFor(async () => !(await hasLeader()), 'node5 is cut off');
-    await clientOf([cluster.member('node1')]).kv.put('after-revocation', 'x', { deadlineMs: 20_000 });
+    await storeOf(clientOf([cluster.member('node1')])).kv.put('after-revocation', 'x', { deadlineMs: 20_000 });
     await writer.goesOn();
-    assert.equal(await atRevoked.kv.get('after-revocation', { consistency: 'serializable' }), undefined);
+    assert.equal(await storeOf(atRevoked).kv.get('after-revocation', { consistency: 'serializable' }), undefined);
     await revoked.kill();
     await command('member', 'remove', 'node5');
     await start(await cluster.addMember());
@@ -208,6 +213,6 @@ describe('cluster lifecycle with security enabled', () => {
     writer = new SteadyWriter(clientOf([first, second], { user: 'app', password: 'the password of app' }), 'app/new/');
     await isSound('node1', 'node2', 'node3');
     assert.deepEqual(await clientOf([first]).auth.users(), ['app', 'root']);
-    assert.equal(await clientOf([first]).kv.get('intruder'), undefined);
+    assert.equal(await storeOf(clientOf([first])).kv.get('intruder'), undefined);
   });
 });

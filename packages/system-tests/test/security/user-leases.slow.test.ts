@@ -1,7 +1,9 @@
 /** Tests the limit on a user's leases, and how root finds and revokes them with the command line. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Client } from '@quorate/client';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { startCluster } from '../common/support.js';
 
@@ -22,8 +24,8 @@ test("leases are limited per user, and root can list and revoke a deleted user's
   for (const user of ['root', 'anna', 'jörg']) await auth.addUser(user, PASSWORD);
   await auth.grantRole('root', 'root');
   await auth.enable();
-  await clientOf('anna').leases.grant(1_000, { id: 7n, keepAlive: false });
-  const { leases } = clientOf('jörg');
+  await storeOf(clientOf('anna')).leases.grant(1_000, { id: 7n, keepAlive: false });
+  const { leases } = storeOf(clientOf('jörg'));
   const grant = (): Promise<unknown> => leases.grant(1_000, { keepAlive: false });
   await Promise.all(Array.from({ length: 100 }, grant));
   await assert.rejects(grant(), { kind: 'invalid', message: /has 100 leases and the limit is 100: revoke unused/ });

@@ -1,4 +1,5 @@
 /** Tests that auth tokens work on every member and after a restart, and that members never write a secret anywhere. */
+
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -6,6 +7,7 @@ import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { type ProcessCluster, type ProcessMember, STEADY_ENV, waitUntil } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { startCluster } from '../common/support.js';
 
 const ROOT_PASSWORD = 'the-password-of-root-7261';
@@ -68,8 +70,8 @@ describe('authentication in a cluster', () => {
       await assert.rejects(put(member, {}), /user name is empty/u);
       await assert.rejects(put(member, { token: `${token}x` }), /invalid auth token/u);
     }
-    await clientOf(two, ROOT_PASSWORD).kv.put('other', VALUE);
-    await assert.rejects(clientOf(two, WRONG_PASSWORD).kv.put('other', VALUE), /authentication failed/u);
+    await storeOf(clientOf(two, ROOT_PASSWORD)).kv.put('other', VALUE);
+    await assert.rejects(storeOf(clientOf(two, WRONG_PASSWORD)).kv.put('other', VALUE), /authentication failed/u);
   });
 
   it('data files and logs contain no plaintext passwords or tokens', async () => {

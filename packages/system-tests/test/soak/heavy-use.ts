@@ -4,6 +4,7 @@
  *
  *     node packages/system-tests/dist/test/soak/heavy-use.js [--releases present] [--only watches]
  */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -16,6 +17,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Client, ClientOptions } from '@quorate/client';
 import { ProcessCluster } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 import { previousRelease, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
@@ -32,13 +34,13 @@ const times = <Value>(count: number, make: (at: number) => Value): Value[] =>
 
 /** Starts one watch for each entry, fifty at a time, and checks that all see a write. */
 async function watchWith(clients: readonly Client[], writer: Client): Promise<void> {
-  const watches = clients.map((client) => client.watch({ key: 'flag' }).batches());
+  const watches = clients.map((client) => storeOf(client).watch({ key: 'flag' }).batches());
   for (let at = 0; at < watches.length; at += 50) {
     await Promise.all(watches.slice(at, at + 50).map((watch) => watch.next())).catch((error: unknown) => {
       throw new Error(`after ${at}: ${String(error)}`);
     });
   }
-  await writer.kv.put('flag', 'on');
+  await storeOf(writer).kv.put('flag', 'on');
   for (const watch of watches) {
     let batch = await watch.next();
     while (batch.value?.events.length === 0) batch = await watch.next();
@@ -54,21 +56,21 @@ async function* slowly(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
 const USES: Readonly<Record<string, Use>> = {
   '3,000 connections, each with a watch': async (open) => {
     const writer = open();
-    await writer.kv.put('flag', 'off');
+    await storeOf(writer).kv.put('flag', 'off');
     const clients = times(3_000, () => open());
-    for (const client of clients) await client.kv.get('flag');
+    for (const client of clients) await storeOf(client).kv.get('flag');
     await watchWith(clients, writer);
   },
   '10,000 watches of one user': (open) => watchWith(Array<Client>(10_000).fill(open()), open()),
   '10,000 short-lived clients': async (open) => {
     for (let at = 0; at < 10_000; at += 1) {
       const client = open();
-      await client.kv.put(`runs/${at}`, 'done');
+      await storeOf(client).kv.put(`runs/${at}`, 'done');
       await client.close();
     }
   },
   'a list of 50 MB at 2 MB/s': async (open, address) => {
-    const { kv } = open();
+    const { kv } = storeOf(open());
     for (let at = 0; at < 50; at += 1) {
       await Promise.all(times(100, (one) => kv.put(`rows/${at}/${one}`, Buffer.alloc(10_000))));
     }
@@ -78,7 +80,7 @@ const USES: Readonly<Record<string, Use>> = {
     });
     await once(link.listen(0, '127.0.0.1').unref(), 'listening');
     const reader = open({ endpoints: [`127.0.0.1:${(link.address() as net.AddressInfo).port}`] });
-    assert.equal((await reader.kv.range({ prefix: 'rows/' })).keyValues.length, 5_000);
+    assert.equal((await storeOf(reader).kv.range({ prefix: 'rows/' })).keyValues.length, 5_000);
   },
   '100 users behind one address, at once': async (open) => {
     const root = open();
@@ -90,7 +92,9 @@ const USES: Readonly<Record<string, Use>> = {
       await root.auth.grantRole(user, 'staff');
     }
     const clients = users.map((user) => open({ auth: { user, password: PASSWORD } }));
-    await Promise.all(clients.flatMap(({ kv }, at) => times(20, (one) => kv.put(`rows/${at}/${one}`, 'x'))));
+    await Promise.all(
+      clients.map(storeOf).flatMap(({ kv }, at) => times(20, (one) => kv.put(`rows/${at}/${one}`, 'x'))),
+    );
     await watchWith(times(10, () => clients).flat(), root);
   },
 };

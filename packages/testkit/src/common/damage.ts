@@ -1,7 +1,7 @@
 /** Damages a member's data as failing hardware would: one bit at a time. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
-import { directDoor, type Member } from '@quorate/replica';
+import { type Member } from '@quorate/replica';
 
 /** Flips a bit of the byte at `offset`, in place, so that a running member may go on writing to the file. */
 export function flipBitAt(file: string, offset: number): void {
@@ -31,8 +31,8 @@ export function flipBitOf(text: string, dir: string, folder: 'wal' | 'snapshots'
 
 /** Flips a bit of a key's value in a member's memory. Different `bit`s make members differ in different ways. */
 export function flipBitInMemory({ door }: Pick<Member, 'door'>, key: string, bit = 0): void {
-  // The member's own store returns a view of its memory, whereas `member.door` returns a copy.
-  const value = directDoor(door).store().get(key)?.value;
+  // The member's store returns a view of its memory.
+  const value = door.store().get(key)?.value;
   if (value === undefined) throw new Error(`there is no key ${key}`);
   value[0] = (value[0] ?? 0) ^ (1 << bit);
 }

@@ -1,11 +1,14 @@
 /** Servers with authentication and the users of servers/permission-table.ts. */
+
 import assert from 'node:assert/strict';
 import { scryptSync } from 'node:crypto';
 import type { TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
+import { privilegedDoor } from '@quorate/replica/serving';
 import { Jwt } from '@quorate/server/internal';
+import { storeOf } from '../common/store-of.js';
 import { EtcdServers, freePorts, TestCa } from '../index.js';
 import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } from './permission-table.js';
 import { ProtocolClients } from './protocol-clients.js';
@@ -20,7 +23,7 @@ export type ClientsByCaller = ReadonlyMap<CallerName, ProtocolClients>;
 
 async function addUsersAndEnableAuth(client: Client, addUser: (name: string) => Promise<unknown>): Promise<void> {
   const { auth } = client;
-  for (const id of [LEASE, LOCK_LEASE]) await client.leases.grant(1000, { id, keepAlive: false });
+  for (const id of [LEASE, LOCK_LEASE]) await storeOf(client).leases.grant(1000, { id, keepAlive: false });
   const mine = { key: Buffer.from('mine'), value: Buffer.from('0'), lease: LEASE };
   await client.call(SERVICES['etcdserverpb.KV'].Put, mine);
 
@@ -66,7 +69,7 @@ export async function setUpAuth({
   try {
     await addUsersAndEnableAuth(client, (user) => {
       const operation = { kind: 'auth', change: 'add-user', user, passwordHash: CHEAP_HASH } as const;
-      return new Promise((resolve) => member.door.execute({ operation, limits: undefined }, resolve));
+      return new Promise((resolve) => privilegedDoor(member.door).execute({ operation, limits: undefined }, resolve));
     });
     return await logInAndDeleteFormer(client);
   } finally {
@@ -121,7 +124,7 @@ export async function startWithCertificates(t: TestContext, command: readonly st
   const client = new Client({ endpoints: [plain] });
   t.after(() => Promise.all([client.close(), servers.stop()]));
   servers.run(0);
-  await client.kv.get('ready', { deadlineMs: 60_000 });
+  await storeOf(client).kv.get('ready', { deadlineMs: 60_000 });
 
   await addUsersAndEnableAuth(client, (name) => client.call(AUTH.UserAdd, { name, options: { noPassword: true } }));
   const { revision } = await client.auth.status();

@@ -2,11 +2,12 @@
  * A fake Member that keeps keys and revisions in a Map. Tests can make it simulate a lost leader, writes with an
  * unknown outcome, overload or slow calls.
  */
+
+import type { GetOptions } from '@quorate/replica';
 import {
   type AddByUrls,
   type Bytes,
   type Cluster,
-  directDoor,
   type Failure,
   type JoinRequest,
   type JoinResult,
@@ -19,8 +20,10 @@ import {
   type MemberMetrics,
   type MemberStatus,
   openStandalone,
-  QuorateError,
+  StoreError,
 } from '@quorate/replica';
+import type { ServedKv } from '@quorate/replica/serving';
+import { servedKvThrough } from '@quorate/replica/serving';
 
 export type FailureMode = 'none' | 'no-leader' | 'outcome-unknown' | 'busy' | 'slow' | 'fault';
 
@@ -55,31 +58,31 @@ export class FakeMember implements Member {
    * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes
    * through `door` do not appear in `entries`.
    */
-  readonly door: MemberDoor = this.#withFailures(directDoor(openStandalone().door));
-  readonly kv: Kv = {
-    get: async (key, options = {}) => {
-      this.lastReads.push(options.consistency ?? 'linearizable');
-      if (options.consistency !== 'serializable') await this.#injectFailure('read');
-      return this.entries.get(toKey(key));
-    },
-    range: () => Promise.reject(new Error('not used')),
-    put: async (key, value, options = {}) => {
-      await this.#injectFailure('write');
-      return this.#put(key, value, options.limits);
-    },
-    create: async (key, value, options = {}) => {
-      await this.#injectFailure('write');
-      if (this.entries.has(toKey(key))) return { revision: this.#revision, created: false };
-      return this.#put(key, value, options.limits);
-    },
-    compareAndSet: () => Promise.reject(new Error('not used')),
-    delete: async (key) => {
-      await this.#injectFailure('write');
-      return { revision: this.#revision, deleted: this.entries.delete(toKey(key)) ? 1 : 0 };
-    },
-    compact: () => Promise.reject(new Error('not used')),
-    execute: () => Promise.reject(new Error('not used')),
-  };
+  readonly door: MemberDoor = this.#withFailures(openStandalone().door);
+  /** Only get() works, which the health checks use. */
+  readonly kv: Kv = { get: (key, options) => this.#get(key, options) } as Kv;
+
+  servedKv(limits: Limits | undefined, callerDoor?: MemberDoor): ServedKv {
+    if (callerDoor !== undefined) return servedKvThrough(callerDoor, { limits });
+    return {
+      get: (key, options) => this.#get(key, options),
+      put: async (key, value) => {
+        await this.#injectFailure('write');
+        return this.#put(key, value, limits);
+      },
+      create: async (key, value) => {
+        await this.#injectFailure('write');
+        if (this.entries.has(toKey(key))) return { revision: this.#revision, created: false };
+        return this.#put(key, value, limits);
+      },
+      compareAndSet: () => Promise.reject(new Error('not used')),
+      delete: async (key) => {
+        await this.#injectFailure('write');
+        return { revision: this.#revision, deleted: this.entries.delete(toKey(key)) ? 1 : 0, previous: [] };
+      },
+      execute: () => Promise.reject(new Error('not used')),
+    };
+  }
 
   readonly cluster: Cluster = {
     status: () => this.#status(),
@@ -101,7 +104,7 @@ export class FakeMember implements Member {
     remove: async (id) => {
       await this.#injectFailure('write');
       if (this.members.length === 1) {
-        throw new QuorateError('configuration-refused', 'rejected', 'the last member cannot be removed');
+        throw new StoreError('configuration-refused', 'rejected', 'the last member cannot be removed');
       }
       this.members = this.members.filter((one) => one.id !== id);
     },
@@ -171,10 +174,16 @@ export class FakeMember implements Member {
     return Object.assign(Object.create(door), calls);
   }
 
+  async #get(key: Bytes, { consistency = 'linearizable' }: GetOptions = {}): Promise<KeyValue | undefined> {
+    this.lastReads.push(consistency);
+    if (consistency !== 'serializable') await this.#injectFailure('read');
+    return this.entries.get(toKey(key));
+  }
+
   #put(key: Bytes, value: Bytes, limits: Limits | undefined): { revision: number; created: boolean } {
     const old = this.entries.get(toKey(key));
     if (old === undefined && limits !== undefined && this.entries.size >= limits.keysMax) {
-      throw new QuorateError('too-many-keys', 'rejected', 'too many keys');
+      throw new StoreError('too-many-keys', 'rejected', 'too many keys');
     }
     this.#revision += 1;
     this.entries.set(toKey(key), {
@@ -183,6 +192,7 @@ export class FakeMember implements Member {
       createRevision: old?.createRevision ?? this.#revision,
       modRevision: this.#revision,
       version: (old?.version ?? 0) + 1,
+      lease: 0n,
     });
     return { revision: this.#revision, created: old === undefined };
   }
@@ -193,10 +203,10 @@ export class FakeMember implements Member {
 
     const known = this.members.find((one) => one.name === request.name);
     if (!request.peerAddress.includes(':')) {
-      throw new QuorateError('invalid-argument', 'invalid', `"${request.peerAddress}" is not an address`);
+      throw new StoreError('invalid-argument', 'invalid', `"${request.peerAddress}" is not an address`);
     }
     if (known !== undefined && known.peerAddress !== request.peerAddress) {
-      throw new QuorateError('member-exists', 'rejected', `${request.name} is another member`);
+      throw new StoreError('member-exists', 'rejected', `${request.name} is another member`);
     }
 
     const id = known?.id ?? this.members.length + 1;
@@ -218,12 +228,12 @@ export class FakeMember implements Member {
   async #injectFailure(kind: 'read' | 'write'): Promise<void> {
     switch (this.failureMode) {
       case 'no-leader':
-        throw new QuorateError('no-leader', 'rejected', 'no leader');
+        throw new StoreError('no-leader', 'rejected', 'no leader');
       case 'outcome-unknown':
-        if (kind === 'write') throw new QuorateError('outcome-unknown', 'unknown', 'the leader vanished');
-        throw new QuorateError('timeout', 'rejected', 'the read timed out');
+        if (kind === 'write') throw new StoreError('outcome-unknown', 'unknown', 'the leader vanished');
+        throw new StoreError('timeout', 'rejected', 'the read timed out');
       case 'busy':
-        throw new QuorateError('busy', 'rejected', 'busy');
+        throw new StoreError('busy', 'rejected', 'busy');
       case 'slow':
         this.delayedCalls += 1;
         await new Promise<void>((resolve) => (this.release = resolve));

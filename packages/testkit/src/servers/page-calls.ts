@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
-import { directDoor, type MemberStore, openStandalone } from '@quorate/replica';
+import { type MemberStore, openStandalone } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
 import { toStoredName } from '@quorate/server/internal';
 import { startServer } from '@quorate/server/running';
@@ -104,7 +104,7 @@ export type PrefixGrants = Readonly<Record<string, 'read' | 'write' | 'readwrite
 export async function addUsers(store: MemberStore, users: Readonly<Record<string, PrefixGrants>> = {}): Promise<void> {
   for (const [user, grants] of Object.entries<PrefixGrants>({ root: {}, ...users })) {
     const operation = { kind: 'auth', change: 'add-user', user: toStoredName(user), passwordHash: CHEAP_HASH } as const;
-    await new Promise((resolve) => directDoor(store.door).execute({ operation, limits: undefined }, resolve));
+    await new Promise((resolve) => store.door.execute({ operation, limits: undefined }, resolve));
     await store.auth.addRole(user);
     for (const [prefix, access] of Object.entries(grants)) await store.auth.grantPermission(user, access, { prefix });
     await store.auth.grantRole(user, user);

@@ -1,8 +1,9 @@
 /** Collects the writes that commit together with a job's completion. */
+
 import { textOf } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
 import type { Condition, Operation } from '../../store/backend.js';
-import { checkedCondition, checkedOperation } from '../../store/txn.js';
+import { checkedCondition, checkedOperation } from '../../store/operations.js';
 
 /**
  * The transaction that records a job as done. It commits after the handler has returned, and at most once for a job. If

@@ -1,10 +1,10 @@
 /** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
 
-import { type Check, isObject } from '@quorate/api/arguments';
+import type { Bytes } from '@quorate/api';
+import { type Check, checks, isObject } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import type { PermissionType } from '@quorate/store';
 import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
-import type { Bytes } from '../interface/api.js';
-import { checks, invalidArgument } from './kinds.js';
 
 /** One key, or a range of them. */
 export type AuthKeys =
@@ -38,7 +38,7 @@ export interface AuthOptions {
 
 function secretCheck<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {
   return (name, value) => {
-    if (!isOf(value)) throw invalidArgument(`${name} must be ${allowed}`);
+    if (!isOf(value)) throw invalid(`${name} must be ${allowed}`);
     return check(name, value);
   };
 }
@@ -67,12 +67,12 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
   const checked = permissionFields(name, value);
   const { key, prefix, from, to } = checked;
   if ([key, prefix, from].filter((one) => one !== undefined).length !== 1) {
-    throw invalidArgument(`${name} must have exactly one of "key", "prefix" and "from"`);
+    throw invalid(`${name} must have exactly one of "key", "prefix" and "from"`);
   }
-  if (key?.length === 0) throw invalidArgument(`${name}.key is empty`);
+  if (key?.length === 0) throw invalid(`${name}.key is empty`);
   const isOfCluster = clusterPermissionOf({ key: from?.toString() ?? '', rangeEnd: to?.toString() }) !== undefined;
   if (to !== undefined && !isOfCluster && (from === undefined || from.compare(to) >= 0)) {
-    throw invalidArgument(`${name}: "to" requires "from" and must be greater than "from"`);
+    throw invalid(`${name}: "to" requires "from" and must be greater than "from"`);
   }
   return checked as AuthRole['permissions'][number];
 };
@@ -103,12 +103,10 @@ export const authOptions: Check<AuthOptions> = secretCheck('an object with rootP
   const checked = fields(name, value);
   const { roles = [], users = [] } = checked;
   if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {
-    throw invalidArgument(
-      `${name}.users must not contain duplicate names or "root" (use "rootPassword" to set up root)`,
-    );
+    throw invalid(`${name}.users must not contain duplicate names or "root" (use "rootPassword" to set up root)`);
   }
   if (new Set(roles.map((one) => one.name)).size < roles.length) {
-    throw invalidArgument(`${name}.roles contains a duplicate name`);
+    throw invalid(`${name}.roles contains a duplicate name`);
   }
   const declared = checks.listOf(checks.oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
   for (const [at, one] of users.entries()) declared(`${name}.users[${at}].roles`, one.roles ?? []);

@@ -2,9 +2,11 @@
  * Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a
  * member from starting.
  */
+
 import type { Check, FieldChecks } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS, type BackupOptions, type BackupS3Options } from '@quorate/backup/options';
-import { checks, invalidArgument } from './kinds.js';
 
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
 const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
@@ -14,7 +16,7 @@ const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 function secretString(allowed: string, pattern: RegExp = /^\S+$/): Check<string> {
   return (name, value) => {
     if (typeof value === 'string' && pattern.test(value)) return value;
-    throw invalidArgument(`${name} must be ${allowed}`);
+    throw invalid(`${name} must be ${allowed}`);
   };
 }
 

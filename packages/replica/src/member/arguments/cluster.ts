@@ -3,8 +3,9 @@
  * leader.
  */
 
-import { type Check, type FieldChecks, isObject } from '@quorate/api/arguments';
-import { addCallerStacks } from '@quorate/api/common';
+import type { ReadOptions, StoreError } from '@quorate/api';
+import { type Check, checks, type FieldChecks, isObject } from '@quorate/api/arguments';
+import { addCallerStacks, invalid } from '@quorate/api/common';
 import { type CheckStatus, overlongField } from '@quorate/core';
 import type {
   AddByUrls,
@@ -14,12 +15,9 @@ import type {
   MemberAddress,
   MemberInfo,
   MemberStatus,
-  QuorateError,
-  ReadOptions,
   RemoveOptions,
 } from '../interface/api.js';
-import { readOptions } from './calls.js';
-import { checks, invalidArgument, publishedUrls } from './kinds.js';
+import { publishedUrls } from './kinds.js';
 
 type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean | undefined };
 
@@ -42,7 +40,7 @@ function withLengthLimits<Request extends JoinRequest>(check: Check<Request>): C
   return (name, value) => {
     const request = check(name, value);
     const overlong = overlongField(request);
-    if (overlong !== undefined) throw invalidArgument(overlong);
+    if (overlong !== undefined) throw invalid(overlong);
     return request;
   };
 }
@@ -59,6 +57,10 @@ const addByUrls = checks.record<AddByUrls>({
 const removeOptions = checks.optionalRecord<RemoveOptions>({
   isStrict: checks.optional(checks.flag),
   mayRejoin: checks.optional(checks.flag),
+});
+const readOptions = checks.optionalRecord<Pick<ReadOptions, 'consistency' | 'signal'>>({
+  signal: checks.optional(checks.signal),
+  consistency: checks.optional(checks.oneOf('linearizable', 'serializable')),
 });
 const promoteOptions = checks.optionalRecord<{ readonly learnerOnly?: boolean | undefined }>({
   learnerOnly: checks.optional(checks.flag),
@@ -133,7 +135,7 @@ export class CheckedCluster implements Cluster {
     try {
       await this.#cluster.remove(...checked);
     } catch (error) {
-      if (isOwn && (error as QuorateError).outcome === 'rejected') this.#isLeaving = false;
+      if (isOwn && (error as StoreError).outcome === 'rejected') this.#isLeaving = false;
       throw error;
     }
   }

@@ -1,14 +1,8 @@
-/** The member's argument checks, which throw a QuorateError `invalid-argument`. */
-import { type Check, Checks } from '@quorate/api/arguments';
+/** The kinds of value that several of a member's options share. */
+import { type Check, checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { MEMBER_LIST_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/core';
 import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
-import { QuorateError } from '../interface/api.js';
-
-export function invalidArgument(message: string, cause?: unknown): QuorateError {
-  return new QuorateError('invalid-argument', 'invalid', message, cause === undefined ? undefined : { cause });
-}
-
-export const checks: Checks = new Checks(invalidArgument);
 
 export const memberName: Check<string> = checks.kind(
   `a non-empty string of at most ${NAME_CHARS_MAX} characters`,
@@ -28,7 +22,7 @@ export const publishedAddress: Check<string> = checks.kind(
 export const publishedUrls: Check<readonly string[]> = (name, value) => {
   const checked = checks.listOf(publishedAddress, 'a list of URLs')(name, value);
   if (checked.length > URLS_MAX) {
-    throw invalidArgument(`${name} has ${checked.length} URLs; the maximum is ${URLS_MAX}`);
+    throw invalid(`${name} has ${checked.length} URLs; the maximum is ${URLS_MAX}`);
   }
   return checked;
 };
@@ -36,7 +30,7 @@ export const publishedUrls: Check<readonly string[]> = (name, value) => {
 /** Refuses a `members` option whose encoded size is too large for the member list. */
 export function requireMembersFit(bytes: number): void {
   if (bytes > MEMBER_LIST_FULL_BYTES) {
-    throw invalidArgument(
+    throw invalid(
       `the member list is too long: names and addresses must total at most ${MEMBER_LIST_FULL_BYTES} bytes`,
     );
   }

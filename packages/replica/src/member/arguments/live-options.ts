@@ -1,7 +1,7 @@
 /** The options of open() that can change while a member runs. */
 import type { FieldChecks } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
 import type { StoreLimits } from '@quorate/core';
-import { checks } from './kinds.js';
 import { historyBytesWithin, machineMemory, quotaOptions, userLeasesWithin } from './memory-quota.js';
 
 /** The options of `configure()`. Each means the same as in open(). */

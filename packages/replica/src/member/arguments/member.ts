@@ -1,9 +1,9 @@
 /** The Member wrapper returned to applications, which validates their arguments. */
+
+import { checks } from '@quorate/api/arguments';
 import type { BareMember, Cluster, MemberDoor } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { CheckedCluster } from './cluster.js';
-import { CheckedDoor } from './door.js';
-import { checks } from './kinds.js';
 
 export interface CloseOptions {
   readonly timeoutMs?: number | undefined;
@@ -21,11 +21,10 @@ export class ValidatingMember implements BareMember {
   readonly stopped: Promise<Error | undefined>;
   readonly #member: BareMember;
 
-  /** `owner` is the door through which the member's own process calls, with every permission. */
-  constructor(member: BareMember, owner: MemberDoor) {
+  constructor(member: BareMember) {
     this.#member = member;
     this.cluster = new CheckedCluster(member.cluster);
-    this.door = new CheckedDoor(owner, member.door);
+    this.door = member.door;
     this.stopped = member.stopped;
   }
 

@@ -1,6 +1,8 @@
 /** The options of open(): units, defaults and checks. */
 
 import type { Check, FieldChecks } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import type { Validity } from '@quorate/api/tls-files';
 import type { BackupOptions } from '@quorate/backup/options';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
@@ -12,7 +14,7 @@ import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
 import { backupOptions } from './backup-options.js';
-import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';
+import { memberName, publishedAddress, publishedUrls } from './kinds.js';
 import { LIVE_OPTIONS, type LiveOptions, storeLimitsOf } from './live-options.js';
 import { REPAIR_DEFAULTS, REPAIR_OPTIONS, type RepairTuning } from './repair-options.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
@@ -252,7 +254,7 @@ export interface OpenOptions extends OptionalTuning {
   readonly trace?: Trace | undefined;
   /**
    * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected
-   * client may get no response. By default the error becomes an uncaught exception.
+   * client may get no response. By default the error becomes an uncaught exception. @internal
    */
   readonly onFault?: ((error: unknown) => void) | undefined;
 }
@@ -318,7 +320,7 @@ export function restoresBackup({ restore }: Pick<OpenOptions, 'restore'>): boole
 }
 
 /**
- * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the
+ * Validates the options of open() and fills in the defaults. Throws a StoreError `invalid-argument` that names the
  * wrong option, its value and what is allowed.
  */
 export function memberSettings(given: OpenOptions): MemberSettings {
@@ -327,7 +329,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
   if (restoresBackup(options) && typeof options.backup !== 'object') {
-    throw invalidArgument(`restore: '${options.restore}' requires the "backup" option, which specifies the bucket`);
+    throw invalid(`restore: '${options.restore}' requires the "backup" option, which specifies the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
 
@@ -372,7 +374,7 @@ export const segmentBytes: Check<number> = checks.integer(64 * KiB, 1024 * MiB);
 /** Checks a token without showing it in the error. */
 const peerToken: Check<string> = (name, value) => {
   if (typeof value === 'string' && value.length >= 16) return value;
-  throw invalidArgument(`${name} must be a string of at least 16 characters`);
+  throw invalid(`${name} must be a string of at least 16 characters`);
 };
 
 const PEER_CHECKS: FieldChecks<PeerOptions> = {

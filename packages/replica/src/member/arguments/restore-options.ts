@@ -1,11 +1,12 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 
-import { type Check, isObject } from '@quorate/api/arguments';
+import { type Check, checks, isObject } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { MemberList, type RecordedMember } from '@quorate/core';
 import { parseAddress } from '@quorate/transport/tcp';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import { randomId } from '../interface/data-directory.js';
-import { checks, invalidArgument, memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
+import { memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
 import { directoryPath, segmentBytes as segmentSize } from './options.js';
 
 /** Bytes of a snapshot: all at once, or as a stream of pieces. */
@@ -103,7 +104,7 @@ export interface CheckedRestore {
 }
 
 /**
- * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option
+ * Validates the options of restore() and fills in the defaults. Throws a StoreError `invalid-argument` if an option
  * or the member list is invalid.
  */
 export function planRestore(given: RestoreOptions): CheckedRestore {
@@ -112,10 +113,10 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
 
   const own = members.findIndex((one) => one.name === name);
-  if (own < 0) throw invalidArgument(`option "members" must include the member being restored, "${name}"`);
+  if (own < 0) throw invalid(`option "members" must include the member being restored, "${name}"`);
   const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
   if (members.length > 1 && !isComplete) {
-    throw invalidArgument(
+    throw invalid(
       'restoring a multi-member cluster requires "clusterId" and an id for each member; use the same ids on all members',
     );
   }
@@ -124,7 +125,7 @@ export function planRestore(given: RestoreOptions): CheckedRestore {
   for (const { name: one, peerAddress } of recorded) requireAddress(one, peerAddress);
   for (const field of ['name', 'id'] as const) {
     if (new Set(recorded.map((one) => one[field])).size < recorded.length) {
-      throw invalidArgument(`two members have the same ${field}`);
+      throw invalid(`two members have the same ${field}`);
     }
   }
 

@@ -4,8 +4,10 @@
  */
 
 import type { Check } from '@quorate/api/arguments';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { orderedPeerUrls } from '@quorate/core';
-import { checks, invalidArgument, memberName, requireMembersFit, urls } from './kinds.js';
+import { memberName, requireMembersFit, urls } from './kinds.js';
 import { idsOf, type StaticIds } from './member-ids.js';
 
 export interface StaticMember {
@@ -51,7 +53,7 @@ export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): St
   const members = given.map(({ name, peerUrls }) => {
     const ordered = orderedPeerUrls(peerUrls);
     if (ordered === undefined) {
-      throw invalidArgument(`member "${name}" has no usable peer URLs: "${peerUrls.join(',')}"`);
+      throw invalid(`member "${name}" has no usable peer URLs: "${peerUrls.join(',')}"`);
     }
     return { name, peerUrls: ordered };
   });
@@ -59,7 +61,7 @@ export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): St
   requireMembersFit(JSON.stringify(members).length);
   const ids = idsOf(token, members);
   if (new Set(ids.members.map(({ id }) => id)).size < members.length) {
-    throw invalidArgument('two members have the same peer URLs');
+    throw invalid('two members have the same peer URLs');
   }
   return ids;
 }

@@ -6,6 +6,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { StoreError } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
 import {
   type Archive,
@@ -23,7 +24,6 @@ import {
 import type { BackupOptions } from '@quorate/backup/options';
 import type { ReadBackupResult } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
-import { QuorateError } from '../interface/api.js';
 import { randomId } from '../interface/data-directory.js';
 
 const PAUSE_FIRST_MS = 500;
@@ -70,7 +70,7 @@ export class LatestBackupReader {
       }
       if (!(error instanceof ArchiveError)) throw error;
       const message = `the backup cannot be restored: ${error.message}. ${ADVICE}`;
-      throw new QuorateError('not-opened', 'rejected', message, { cause: error });
+      throw new StoreError('not-opened', 'rejected', message, { cause: error });
     }
   }
 

@@ -1,11 +1,13 @@
 /** Saves the state of a member in this process as a backup file. */
+
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { messageOf } from '@quorate/api/common';
+import { StoreError } from '@quorate/api';
+import { invalid, messageOf } from '@quorate/api/common';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nextIteration } from '@quorate/io/node';
-import { invalidArgument } from '../arguments/kinds.js';
-import { type MemberDoor, QuorateError, type StateSnapshot } from '../interface/api.js';
+import { type MemberDoor, type StateSnapshot } from '../interface/api.js';
+import { isMemberError } from '../interface/member-errors.js';
 import type { SnapshotSummary } from '../start/restore.js';
 import { writeSnapshotFile } from './snapshot-file.js';
 
@@ -14,7 +16,7 @@ export async function saveSnapshot(door: MemberDoor, file: string, overwrite: bo
   if ((await stat(dirname(file)).catch((error: NodeJS.ErrnoException) => error.code)) === 'ENOENT') {
     // The system cannot follow `missing/../x.db`. A missing folder is no link, so the path can be shortened as text.
     if (resolve(file) !== file) return await saveSnapshot(door, resolve(file), overwrite);
-    throw invalidArgument(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
+    throw invalid(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
   }
 
   const snapshot = door.snapshot();
@@ -23,14 +25,14 @@ export async function saveSnapshot(door: MemberDoor, file: string, overwrite: bo
     // Another process may create the file during the save.
     return await writeSnapshotFile(pieces, file, () => requireReplaceable(file, overwrite));
   } catch (error) {
-    throw error instanceof QuorateError ? error : diskError(file, error);
+    throw isMemberError(error) ? error : diskError(file, error);
   } finally {
     snapshot.release();
   }
 }
 
-function diskError(file: string, cause: unknown): QuorateError {
-  return new QuorateError('disk', 'rejected', `cannot save the snapshot as ${file}: ${messageOf(cause)}`, { cause });
+function diskError(file: string, cause: unknown): StoreError {
+  return new StoreError('disk', 'rejected', `cannot save the snapshot as ${file}: ${messageOf(cause)}`, { cause });
 }
 
 /** An existing file may be the only good backup of a store that has since lost its data. */
@@ -39,9 +41,9 @@ async function requireReplaceable(file: string, overwrite: boolean): Promise<voi
     error.code === 'ENOENT' ? undefined : Promise.reject(diskError(file, error)),
   );
   // The backup replaces the file by a rename, which would also replace a device such as /dev/null.
-  if (present?.isFile() === false) throw invalidArgument(`cannot save the snapshot: ${file} is not a regular file`);
+  if (present?.isFile() === false) throw invalid(`cannot save the snapshot: ${file} is not a regular file`);
   if (present === undefined || overwrite) return;
-  throw invalidArgument(
+  throw invalid(
     `cannot save the snapshot: ${file} already exists; give each backup a new name, or pass { overwrite: true }`,
   );
 }

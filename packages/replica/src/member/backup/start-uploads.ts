@@ -1,5 +1,5 @@
 /** Opens the bucket of a member with backup settings. Only such a member loads this file and `@quorate/backup`. */
-import { messageOf } from '@quorate/api/common';
+import { invalid, messageOf } from '@quorate/api/common';
 import {
   ContinuousBackup,
   type ContinuousBackupOptions,
@@ -11,7 +11,6 @@ import {
 import type { BackupOptions } from '@quorate/backup/options';
 import type { Driver, Replica } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
-import { invalidArgument } from '../arguments/kinds.js';
 
 type MemberInfo = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
@@ -37,7 +36,7 @@ export async function prepareBackup(
   };
 
   const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
-    throw invalidArgument(`backup: ${messageOf(error)}`);
+    throw invalid(`backup: ${messageOf(error)}`);
   });
 
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;

@@ -1,6 +1,8 @@
 /** Cancellation of calls through an AbortSignal. */
+
+import type { Outcome } from '@quorate/api';
+import { StoreError } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
-import { type Outcome, QuorateError } from './api.js';
 
 /**
  * Runs `work`, but rejects as soon as the signal is aborted, with `outcomeOnAbort` as the error's `outcome`. Aborting
@@ -20,6 +22,6 @@ export function abortable<T>(
   });
 }
 
-function cancelled(signal: AbortSignal, outcome: Outcome): QuorateError {
-  return new QuorateError('cancelled', outcome, 'the caller aborted this call', { cause: signal.reason });
+function cancelled(signal: AbortSignal, outcome: Outcome): StoreError {
+  return new StoreError('cancelled', outcome, 'the caller aborted this call', { cause: signal.reason });
 }

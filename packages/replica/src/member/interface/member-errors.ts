@@ -1,23 +1,41 @@
-/** Turns failures and errors from inside a member into QuorateErrors. */
+/** Turns failures and errors from inside a member into StoreErrors. */
+
+import { type ErrorCode, StoreError } from '@quorate/api';
 import { messageOf } from '@quorate/api/common';
 import { EscapedError, type Failure, type HaltReason, type Result, StartRefused } from '@quorate/core';
 import { DiskError } from '@quorate/io';
 import { LostEntriesError } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import { WalError } from '@quorate/wal';
-import { QuorateError } from './api.js';
+import type { MemberErrorCode } from './api.js';
 import { unusableDirectoryError } from './data-directory.js';
 
-export function toError({ code, outcome, message }: Failure): QuorateError {
-  return new QuorateError(code, outcome, message);
+const OTHER_CODES: Readonly<Record<Exclude<ErrorCode, MemberErrorCode>, true>> = {
+  'cluster-changed': true,
+  conflict: true,
+  denied: true,
+  'input-differs': true,
+  invalid: true,
+  'lease-not-found': true,
+  'lock-lost': true,
+  unavailable: true,
+};
+
+/** False for the error of a recipe or of a client, as a program's `join` callback may throw. */
+export function isMemberError(error: unknown): error is StoreError & { readonly code: MemberErrorCode } {
+  return error instanceof StoreError && error.grpcCode === undefined && !(error.code in OTHER_CODES);
+}
+
+export function toError({ code, outcome, message }: Failure): StoreError {
+  return new StoreError(code, outcome, message);
 }
 
 /** Like toError(), but names `cause`, the error with which the member has stopped by itself, if there is one. */
-export function callError(failure: Failure, cause: Error | undefined): QuorateError {
+export function callError(failure: Failure, cause: Error | undefined): StoreError {
   if (cause === undefined) return toError(failure);
-  const advice = (cause as QuorateError).code === 'removed' ? '' : '; fix the cause, and open it again';
+  const advice = (cause as StoreError).code === 'removed' ? '' : '; fix the cause, and open it again';
   const message = `the store has stopped${advice}: ${cause.message}`;
-  return new QuorateError(failure.code, failure.outcome, message, { cause });
+  return new StoreError(failure.code, failure.outcome, message, { cause });
 }
 
 /** Callback that resolves or rejects a promise with a result. With a `door`, an error says why its member stopped. */
@@ -30,21 +48,21 @@ export function promiseCallback<T>(
 }
 
 /** Builds the error reported when a member stops on its own. */
-export function haltError(reason: HaltReason): QuorateError {
+export function haltError(reason: HaltReason): StoreError {
   if (reason instanceof DiskError) {
     const message = `this member is stopping because the disk failed: ${reason.message}`;
-    return new QuorateError('disk', 'unknown', message, { cause: reason });
+    return new StoreError('disk', 'unknown', message, { cause: reason });
   }
 
   if (reason instanceof EscapedError) {
     if (reason.cause instanceof LostEntriesError) {
-      return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });
+      return new StoreError('data-folder', 'unknown', reason.message, { cause: reason.cause });
     }
     if (reason.cause instanceof StoreVersionError) {
-      return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });
+      return new StoreError('data-folder', 'unknown', reason.message, { cause: reason.cause });
     }
     const message = `this member is stopping after an internal error: ${reason.message}`;
-    return new QuorateError('stopped', 'unknown', message, { cause: reason.cause });
+    return new StoreError('stopped', 'unknown', message, { cause: reason.cause });
   }
   return toError(reason);
 }
@@ -62,13 +80,13 @@ export function isDamage(error: unknown): error is WalError | DiskError {
 }
 
 /** Converts a startup failure into the error that open() rejects with. */
-export function openError(error: unknown, signal: AbortSignal | undefined): QuorateError {
+export function openError(error: unknown, signal: AbortSignal | undefined): StoreError {
   const isStopped = signal?.aborted === true;
-  if (error instanceof QuorateError && !(isStopped && error.code === 'cancelled')) return error;
+  if (isMemberError(error) && !(isStopped && error.code === 'cancelled')) return error;
   if (error instanceof StartRefused) return toError(error.failure);
   if (error instanceof WalError) return unusableDirectoryError(error, isDamage(error) ? DAMAGE_ADVICE : '');
-  if (error instanceof DiskError) return new QuorateError('disk', 'rejected', error.message, { cause: error });
+  if (error instanceof DiskError) return new StoreError('disk', 'rejected', error.message, { cause: error });
   const reason: unknown = isStopped ? signal.reason : error;
   const message = messageOf(reason);
-  return new QuorateError(isStopped ? 'stopped' : 'not-opened', 'rejected', message, { cause: error });
+  return new StoreError(isStopped ? 'stopped' : 'not-opened', 'rejected', message, { cause: error });
 }

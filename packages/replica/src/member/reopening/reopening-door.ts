@@ -3,6 +3,7 @@
  * watches pause, as they do while a cluster elects a leader.
  */
 
+import { StoreError } from '@quorate/api';
 import {
   type Behind,
   type Failure,
@@ -25,13 +26,7 @@ import {
   type WatchSink,
 } from '@quorate/store';
 import type { LiveOptions } from '../arguments/live-options.js';
-import {
-  type Consistency,
-  type DoorHeader,
-  QuorateError,
-  type StateSnapshot,
-  type StoreRights,
-} from '../interface/api.js';
+import { type Consistency, type DoorHeader, type StateSnapshot, type StoreRights } from '../interface/api.js';
 import { ForwardingDoor } from '../interface/forwarding-door.js';
 import type { Reports } from '../reports/reports.js';
 import type { LongWaiter, ServedDoor, ServedStore } from '../user-door.js';
@@ -164,7 +159,7 @@ export class ReopeningDoor
   }
 
   snapshot(encode?: Parameters<ServedDoor['snapshot']>[0]): StateSnapshot {
-    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', REPAIR_TIMED_OUT.message);
+    if (this.#waiting !== undefined) throw new StoreError('busy', 'rejected', REPAIR_TIMED_OUT.message);
     return this.#door.snapshot(encode);
   }
 

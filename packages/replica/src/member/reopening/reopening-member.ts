@@ -4,14 +4,15 @@
  * member.
  */
 
+import { StoreError } from '@quorate/api';
 import { CheckedCluster } from '../arguments/cluster.js';
 import { ValidatingMember } from '../arguments/member.js';
 import { memberSettings, type OpenOptions } from '../arguments/options.js';
 import { deferredErrorHandler } from '../door.js';
-import { type BareMember, type Cluster, QuorateError } from '../interface/api.js';
+import { type BareMember, type Cluster } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { open } from '../member.js';
-import { privilegedDoor, servedDoor } from '../privileged-door.js';
+import { servedDoor } from '../privileged-door.js';
 import { ReopeningDoor } from './reopening-door.js';
 
 /** Like open(), but the result outlasts the member's repairs. */
@@ -21,7 +22,7 @@ export async function openReopeningMember(options: OpenOptions): Promise<BareMem
   if (peer === undefined || !repair || stopsForRepair) return first;
   const door = new ReopeningDoor(servedDoor(first.door), { requestTimeoutMs, faulted: deferredErrorHandler(onFault) });
   const member = new ReopeningMember(first, door, (signal) => open({ ...options, signal }));
-  return new ValidatingMember(member, privilegedDoor(door));
+  return new ValidatingMember(member);
 }
 
 class ReopeningMember implements BareMember {
@@ -61,7 +62,7 @@ class ReopeningMember implements BareMember {
   }
 
   async close(options?: { readonly timeoutMs?: number }): Promise<void> {
-    this.#closing.abort(new QuorateError('stopped', 'rejected', 'this member was closed'));
+    this.#closing.abort(new StoreError('stopped', 'rejected', 'this member was closed'));
     await this.#member.close(options);
     await this.stopped;
   }

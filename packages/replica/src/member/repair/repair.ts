@@ -15,6 +15,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
+import { StoreError } from '@quorate/api';
 import { FORCED_FILE, initialiseDirectory } from '@quorate/core';
 import type { Disk, PeerAddress, Tracer } from '@quorate/io';
 import { nodePlatform, systemWallClock } from '@quorate/io/node';
@@ -28,7 +29,6 @@ import {
   WAL_DIRECTORY,
 } from '@quorate/wal';
 import type { MemberSettings } from '../arguments/options.js';
-import { QuorateError } from '../interface/api.js';
 import { awaitDiskOperation, unusableDirectoryError } from '../interface/data-directory.js';
 import { DAMAGE_ADVICE, isDamage } from '../interface/member-errors.js';
 import { absolutePath } from '../start/open-directory.js';
@@ -122,7 +122,7 @@ class Repair {
     else if (pending.cause === 'differs' && this.#options.repair && isPending && this.#has(IDENTITY_FILE)) {
       const refusal = await this.#run(pending, Number.POSITIVE_INFINITY);
       if (refusal === undefined) return;
-      throw new QuorateError('corrupt', 'rejected', `${pending.reason}; it is not repaired, because ${refusal}`);
+      throw new StoreError('corrupt', 'rejected', `${pending.reason}; it is not repaired, because ${refusal}`);
     }
   }
 
@@ -162,7 +162,7 @@ class Repair {
     });
 
     if (!result.ok && result.code === 'removed') {
-      throw new QuorateError('removed', 'rejected', `${result.message}; in addition, ${pending.reason}`);
+      throw new StoreError('removed', 'rejected', `${result.message}; in addition, ${pending.reason}`);
     }
     if (!result.ok) return result.message;
 

@@ -8,10 +8,10 @@
  */
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { StoreError } from '@quorate/api';
 import { type BootResult, decodePeerView } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { queryPeer, type Transport } from '@quorate/transport/tcp';
-import { QuorateError } from '../interface/api.js';
 
 /** Holds the original's address. Without this file, a supervisor would restart the copy until the original is down. */
 const COPY_FILE = 'copy-of';
@@ -80,7 +80,7 @@ function refuseUndeclaredMove({ identity, recovered }: BootResult, { dir, peerAd
       `this data directory is a copy of the one with which member ${identity.name} ran at ${last.peerAddress}, and may ` +
       `lack acknowledged writes. To move the member, delete ${file}, but only if the original has not run since you ` +
       'copied it. Otherwise, start the member with an empty data directory';
-    throw new QuorateError('data-folder', 'rejected', message);
+    throw new StoreError('data-folder', 'rejected', message);
   }
 
   return () => {
@@ -115,7 +115,7 @@ async function refuseSecondProcess({ identity, recovered }: BootResult, member: 
 
   const refusal = (original: string, advice = ''): Error => {
     const finding = `this data directory is a copy: member ${identity.name} was found running at ${original}`;
-    return new QuorateError('data-folder', 'rejected', `${finding}. ${COPY_ADVICE}${advice}`);
+    return new StoreError('data-folder', 'rejected', `${finding}. ${COPY_ADVICE}${advice}`);
   };
   if (!existsSync(file)) {
     if (transport.schemes !== undefined) transport.schemes.currentMembers = () => memberList.list();
@@ -128,7 +128,7 @@ async function refuseSecondProcess({ identity, recovered }: BootResult, member: 
     // This process may have taken over the original's network volume, and a marker would bar the only directory.
     if (view.mayHaveLostDirectory === true) {
       const finding = `member ${identity.name} is still running at ${listed}, where its disk hangs`;
-      throw new QuorateError('data-folder', 'rejected', `${finding}. ${TAKEOVER_ADVICE}`);
+      throw new StoreError('data-folder', 'rejected', `${finding}. ${TAKEOVER_ADVICE}`);
     }
     if (peerAddress === listed) throw refusal(listed);
     writeFileSync(file, listed);

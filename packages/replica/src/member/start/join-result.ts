@@ -3,9 +3,8 @@
  * undefined.
  */
 
-import { isObject } from '@quorate/api/arguments';
+import { checks, isObject } from '@quorate/api/arguments';
 import type { BootstrapList, JoinStepResult } from '@quorate/core';
-import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
 const NAME = 'the result of join';
@@ -19,7 +18,7 @@ const checkJoinedFields = checks.lenientRecord({
   ),
 });
 
-/** Throws a QuorateError `invalid-argument` for a response of the wrong form. */
+/** Throws a StoreError `invalid-argument` for a response of the wrong form. */
 export function checkJoinResult(given: unknown): JoinStepResult {
   if (given === undefined) return { kind: 'nothing' };
   if (isObject(given) && 'found' in given) {

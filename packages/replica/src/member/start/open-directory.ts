@@ -40,7 +40,7 @@ export class OpenDirectory {
   }
 
   /**
-   * Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or
+   * Creates the directory if necessary, and locks it. Rejects with a StoreError if the directory is unusable or
    * already in use.
    */
   static async lock(dir: string, mayAttach: boolean): Promise<OpenDirectory> {

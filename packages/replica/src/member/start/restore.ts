@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { StoreError } from '@quorate/api';
 import { messageOf } from '@quorate/api/common';
 import { restoredRevision } from '@quorate/backup/options';
 import { assert } from '@quorate/common/assert';
@@ -44,8 +45,8 @@ import {
   type SavedState,
   savedState,
 } from '../arguments/restore-options.js';
-import { QuorateError } from '../interface/api.js';
 import { awaitDiskOperation, unusableDirectoryError } from '../interface/data-directory.js';
+import { isMemberError } from '../interface/member-errors.js';
 import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
 import { ETCD_GUARD_FILE, guardFromEtcd, isEtcdGuard } from './etcd-guard.js';
 import { type Conversion, ConvertedStateReader, SavedStateReader } from './saved-state.js';
@@ -192,7 +193,7 @@ export function checkRestore(options: RestoreOptions): void {
   try {
     if (existsSync(dir)) requireEmpty(dir);
   } catch (error) {
-    throw error instanceof QuorateError ? error : unusableDirectoryError(error);
+    throw isMemberError(error) ? error : unusableDirectoryError(error);
   }
 }
 
@@ -420,7 +421,7 @@ async function lockEmptyDirectory(dir: string): Promise<DirectoryLock> {
     requireEmpty(dir);
     return await lockDirectory(dir);
   } catch (error) {
-    throw error instanceof QuorateError ? error : unusableDirectoryError(error);
+    throw isMemberError(error) ? error : unusableDirectoryError(error);
   }
 }
 
@@ -442,7 +443,7 @@ function requireEmpty(dir: string): void {
   if (first === undefined) return;
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
   const message = `the data directory is not empty: ${dir} contains ${found}; a restore requires an empty directory`;
-  throw new QuorateError('data-folder', 'rejected', message);
+  throw new StoreError('data-folder', 'rejected', message);
 }
 
 /** Returns the files of a member that has never been part of a cluster, as after it has refused to start empty. */
@@ -464,9 +465,9 @@ function isUnfinished(dir: string, name: string): boolean {
   return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX) || isFileManagerFile(file));
 }
 
-function asDiskError(error: unknown): QuorateError {
+function asDiskError(error: unknown): StoreError {
   const { message } = error as DiskError;
-  return new QuorateError('disk', 'rejected', `the directory could not be written: ${message}`, { cause: error });
+  return new StoreError('disk', 'rejected', `the directory could not be written: ${message}`, { cause: error });
 }
 
 async function awaitWrite(operation: Parameters<typeof awaitDiskOperation>[0]): Promise<void> {
@@ -493,11 +494,11 @@ async function withSnapshotErrors<T>(work: () => T | Promise<T>): Promise<T> {
   }
 }
 
-function unreadableSnapshotError(error: unknown): QuorateError {
-  if (error instanceof QuorateError) return error;
+function unreadableSnapshotError(error: unknown): StoreError {
+  if (isMemberError(error)) return error;
   return invalidArgumentError(`the snapshot cannot be used: ${messageOf(error)}`, error);
 }
 
-function invalidArgumentError(message: string, cause?: unknown): QuorateError {
-  return new QuorateError('invalid-argument', 'invalid', message, { cause });
+function invalidArgumentError(message: string, cause?: unknown): StoreError {
+  return new StoreError('invalid-argument', 'invalid', message, { cause });
 }

@@ -1,4 +1,5 @@
 /** Implements etcd's Cluster service, which manages membership ([E33] to [E35]). */
+
 import {
   GRPC_CODES,
   type Member,
@@ -12,7 +13,7 @@ import {
   type MemberUpdateResponse,
   SERVICES,
 } from '@quorate/proto';
-import { type MemberInfo, QuorateError } from '@quorate/replica';
+import { type MemberInfo, StoreError } from '@quorate/replica';
 import { NO_PEER_PORT_MESSAGE } from '../../common/problems.js';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { errorFailure } from '../common/errors.js';
@@ -87,7 +88,7 @@ export class ClusterService {
     // Look up the member first, so that "member not found" takes precedence over errors about invalid URLs.
     const changed = cluster.members({ consistency: 'serializable' }).then((members) => {
       const exists = members.some(({ id }) => BigInt(id) === request.ID);
-      if (!exists) throw new QuorateError('member-not-found', 'invalid', 'member not found');
+      if (!exists) throw new StoreError('member-not-found', 'invalid', 'member not found');
       return cluster.update(memberIdOf(request.ID), request.peerURLs);
     });
     this.#change(changed, reply);

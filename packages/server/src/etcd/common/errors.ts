@@ -5,7 +5,8 @@ import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 import { UPDATE_REFUSALS, type UpdateRefusal } from '@quorate/proto/updates';
-import { type ErrorCode, QuorateError } from '@quorate/replica';
+import type { MemberErrorCode } from '@quorate/replica/serving';
+import { isMemberError } from '@quorate/replica/serving';
 import type { StoreErrorCode } from '@quorate/store';
 import type { Reply, RpcFailure } from './service.js';
 
@@ -91,7 +92,7 @@ export function invalidArgument(reason: string, refusal: RefusalCode = 'Invalid'
 /**
  * Maps member errors to etcd errors. `answer-too-large` has no entry, because etcd leaves that error to its gRPC layer.
  */
-const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer-too-large'>, EtcdErrorName>> = {
+const MEMBER_ERRORS: Readonly<Record<Exclude<MemberErrorCode, StoreErrorCode | 'answer-too-large'>, EtcdErrorName>> = {
   'no-leader': 'NoLeader',
   'not-leader': 'NotLeader',
   'outcome-unknown': 'TimeoutDueToLeaderFail',
@@ -120,7 +121,7 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'invalid-argument': 'MemberBadUrls',
 };
 
-const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large' | 'out-of-bounds'>, EtcdErrorName>> = {
+const ETCD_NAMES: Readonly<Record<Exclude<MemberErrorCode, 'answer-too-large' | 'out-of-bounds'>, EtcdErrorName>> = {
   ...STORE_ERRORS,
   ...MEMBER_ERRORS,
 };
@@ -132,7 +133,13 @@ const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large' | 'out-o
 const CONTENT_TOO_LARGE = 413;
 
 /** The error for a request that the member could not carry out. */
-export function memberFailure({ code, message }: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
+export function memberFailure({
+  code,
+  message,
+}: {
+  readonly code: MemberErrorCode;
+  readonly message: string;
+}): RpcFailure {
   if (code === 'out-of-bounds') return storeFailure(code);
   return code === 'answer-too-large'
     ? {
@@ -148,7 +155,7 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
  * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support
  * yet, the error is InvalidArgument. That error lets the client fall back to emulating the extension.
  */
-export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
+export function writeFailure(failure: { readonly code: MemberErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused'
     ? invalidArgument(failure.message, refusalOfInvalid(failure.message))
     : memberFailure(failure);
@@ -156,7 +163,7 @@ export function writeFailure(failure: { readonly code: ErrorCode; readonly messa
 
 /** Like memberFailure(), but accepts any thrown value. Unexpected errors become INTERNAL. */
 export function errorFailure(error: unknown): RpcFailure {
-  if (error instanceof QuorateError) return memberFailure(error);
+  if (isMemberError(error)) return memberFailure(error);
   return { code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: String(error) };
 }
 

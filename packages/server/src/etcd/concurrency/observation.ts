@@ -3,9 +3,10 @@
  * leader changes or proclaims a new value. While a slow client's send buffer is full, that client can miss a
  * short-lived leader.
  */
+
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
-import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
-import type { KeyValue } from '@quorate/store';
+import type { Watcher } from '@quorate/replica';
+import type { KeyValue, WatchEvent, WatchOptions } from '@quorate/store';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';

@@ -19,7 +19,7 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '@quorate/proto';
-import { QuorateError, type StateSnapshot } from '@quorate/replica';
+import { type StateSnapshot, StoreError } from '@quorate/replica';
 import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
@@ -64,7 +64,7 @@ export class MaintenanceService {
           try {
             streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION);
           } catch (error) {
-            if (!(error instanceof QuorateError)) throw error;
+            if (!(error instanceof StoreError)) throw error;
             blobs.end({
               code: GRPC_CODES.UNAVAILABLE,
               refusal: 'Interrupted',

@@ -4,10 +4,11 @@
  * The state is padded with zeros to a multiple of 512 bytes, because etcdctl expects such a length from an etcd
  * database. The padding is ignored when the snapshot is loaded.
  */
+
 import { createHash } from 'node:crypto';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { GRPC_CODES, type SnapshotRequest, SnapshotResponse, Writer } from '@quorate/proto';
-import { QuorateError, type StateSnapshot } from '@quorate/replica';
+import { type StateSnapshot, StoreError } from '@quorate/replica';
 import { type CallContext, type Duplex, REFERENCED_BYTES_MIN } from '../common/service.js';
 
 const BLOB_BYTES = 32 * 1024;
@@ -44,7 +45,7 @@ export function streamSnapshot(
     try {
       chunk = snapshot.next();
     } catch (error) {
-      if (!(error instanceof QuorateError)) throw error;
+      if (!(error instanceof StoreError)) throw error;
       isOver = true;
       blobs.end({ code: GRPC_CODES.UNAVAILABLE, refusal: 'Interrupted', message: `etcdserver: ${error.message}` });
       return;

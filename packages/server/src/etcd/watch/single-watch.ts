@@ -7,9 +7,10 @@
  * the watch receives events through its own methods instead of closures, and allocates nothing for events that it sends
  * immediately.
  */
+
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
-import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
-import type { AuthState, KeyRange } from '@quorate/store';
+import type { Watcher, WatchSink } from '@quorate/replica';
+import type { AuthState, KeyRange, WatchEvent, WatchOptions } from '@quorate/store';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure } from '../common/service.js';

@@ -1,6 +1,6 @@
 /** Saves a key. Every write of the page is a transaction that fails unless its keys are as the user saw them. */
 
-import { QuorateError, type Result, type StoreResponse } from '@quorate/replica';
+import { type Result, StoreError, type StoreResponse } from '@quorate/replica';
 import { storeError } from '@quorate/replica/serving';
 import { type Compare, type Key, type Operation, putOf, type TxnResponse } from '@quorate/store';
 import { changesOfKey } from '@quorate/store/browse/changes';
@@ -32,7 +32,7 @@ export async function transact(
     door.execute({ operation, limits: undefined }, resolve),
   );
 
-  if (!result.ok) throw new QuorateError(result.code, result.outcome, result.message);
+  if (!result.ok) throw new StoreError(result.code, result.outcome, result.message);
   if (result.value.kind === 'error') throw storeError(result.value);
   const response = result.value as TxnResponse;
   if (!response.succeeded) throw conflict(otherwise);

@@ -11,7 +11,7 @@ import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { directDoor, type Member, type OpenOptions, open, restore } from '@quorate/replica';
+import { type Member, type OpenOptions, open, restore } from '@quorate/replica';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import {
   CHEAP_HASH,
@@ -181,7 +181,7 @@ describe('permissions on members with outdated state', () => {
     await first.member.ready();
     second = await serve('second', { peer, join });
     await waitUntil(() => isVoter(second), 'the second member votes');
-    tokens = await setUpAuth({ address: first.address, member: { door: directDoor(first.member.door) } });
+    tokens = await setUpAuth({ address: first.address, member: { door: first.member.door } });
     const [port = 0] = await freePorts(1);
     valve = new Valve(port);
     thirdPeer = { listen: `127.0.0.1:${port}`, advertise: await valve.listen() };
@@ -206,7 +206,7 @@ describe('permissions on members with outdated state', () => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>
-      directDoor(first.member.door).execute({ operation, limits: undefined, author: 'system' }, resolve),
+      first.member.door.execute({ operation, limits: undefined, author: 'system' }, resolve),
     );
     await auth.grantRole('former', 'root');
     const { token } = await clientOf(t, third).call(AUTH.Authenticate, { name: 'former', password: PASSWORD });

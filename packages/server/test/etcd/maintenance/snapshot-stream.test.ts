@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GRPC_CODES } from '@quorate/proto';
-import { QuorateError } from '@quorate/replica';
+import { StoreError } from '@quorate/replica';
 import { streamSnapshot } from '../../../src/etcd/maintenance/snapshot-stream.js';
 
 function next(): never {
-  throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
+  throw new StoreError('busy', 'rejected', 'the snapshot was read too slowly');
 }
 
 test('an aborted snapshot stream fails with UNAVAILABLE and omits the final checksum', (t) => {

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
-import { directDoor } from '@quorate/replica';
 import { postponedRangeResponse, rangeOf, type Store } from '@quorate/store';
 import { runEtcd, text } from '@quorate/testkit/servers/server';
 import { PendingListResponse } from '../../../src/etcd/kv/list.js';
@@ -13,7 +12,7 @@ test("consecutive range requests do not overwrite each other's responses", async
   const { member } = await runEtcd(t);
   await member.kv.put('a', 'first');
   await member.kv.put('b', 'other');
-  const store = directDoor(member.door).store() as Store;
+  const store = member.door.store() as Store;
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: store.revision };
   const answers: Record<string, string[]> = {};
   const list = (key: string, ended: () => void): void => {

@@ -1,7 +1,9 @@
 /** Starts Quorate members with TLS and users, for testing third-party clients. */
+
 import type { TestContext } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
 import { type EtcdFlags, EtcdServers, type IssuedFiles, QUORATE_ETCD, TestCa } from '@quorate/testkit';
+import { storeOf } from '@quorate/testkit/common/store-of';
 
 /** Set the environment variable ETCD to the path of an etcd binary to run the same tests against etcd. */
 const { ETCD = '' } = process.env;
@@ -53,7 +55,7 @@ async function addUsers(client: Client): Promise<void> {
   const { auth } = client;
   try {
     // The member may still be starting.
-    await client.kv.put('ready', '', { deadlineMs: START_MS });
+    await storeOf(client).kv.put('ready', '', { deadlineMs: START_MS });
     for (const name of ['root', 'worker', 'viewer']) await auth.addUser(name, PASSWORD);
     await auth.grantRole('root', 'root');
     await auth.addRole('works');
