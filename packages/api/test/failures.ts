@@ -1,4 +1,5 @@
 /** Provokes failures at each kind of store, and describes their errors. failures.txt has the expected descriptions. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -6,9 +7,11 @@ import { op, type Store, StoreError, when } from '@quorate/api';
 import { Client, op as clientOp, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import { open } from '@quorate/library/sharing/open';
+import type { MemberStore } from '@quorate/replica';
 import { restore } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD } from '@quorate/testkit';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { openClients, testStoreIn } from './stores.js';
 
 /** The description of each failure's error, by the failure's name. */
@@ -196,10 +199,13 @@ async function atMember(results: Results, after: After): Promise<void> {
   after(() => secured.close());
   await record(results, { kv: wrong(secured.auth.kvOf('nobody')) }, DENIED);
 
-  // The second voter never starts.
-  const [a, b] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
-  const alone = await open({ dir: directory(after), peer: { listen: a }, cluster: [a, b] });
+  const cluster = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const pair = await Promise.all(cluster.map((listen) => open({ dir: directory(after), peer: { listen }, cluster })));
+  const [alone, gone] = pair as [MemberStore, MemberStore];
   after(() => alone.close({ timeoutMs: 100 }));
+  await Promise.all(pair.map((member) => member.ready()));
+  await gone.close({ timeoutMs: 100 });
+  await waitUntil(() => alone.cluster.status().leaderId === 0, 'the member has lost its leader');
   await record(results, alone, OUTAGE);
 }
 

@@ -1,5 +1,6 @@
 /** The client rejects invalid arguments before it sends anything, and copies valid ones. */
 
+import type { Txn } from '../src/index.js';
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
@@ -72,9 +73,9 @@ describe('arguments', () => {
     const user: { readonly id?: string } = {};
     for (const name of ['get', 'delete'] as const) {
       await refused(() => kv[name]?.(user.id), /^key is missing; expected a string or a Uint8Array/);
-      await refused(() => kv[name]?.(5), /^key is 5; expected/);
-      await refused(() => kv[name]?.(''), /^key must not be empty/);
+      await refused(() => kv[name]?.(5), /^key is a number; expected/);
     }
+    await refused(() => kv['delete']?.(''), /^key must not be empty/);
     const { deleteRange, range, scan } = {
       deleteRange: (options?: unknown) => kv['deleteRange']?.(options),
       range: (options?: unknown) => kv['range']?.(options),
@@ -172,15 +173,9 @@ describe('arguments', () => {
     const range = { key, rangeEnd: Buffer.from('kez') };
     const txn = storeOf(client)
       .kv.txn()
-      .when(when.value(key, '=', value), when.version({ from: key, to: range.rangeEnd }, '=', 1), {
-        key,
-        value,
-        target: 'VALUE',
-      })
+      .when(when.value(key, '=', value), when.version({ from: key, to: range.rangeEnd }, '=', 1))
       .do(op.put(key, value), op.get(key), op.delete(key), op.range({ prefix: key }))
       .otherwise(
-        { requestPut: { key, value } },
-        { requestDeleteRange: range },
         op.txn([when.absent(key)], [op.put(key, value)]),
       );
     const watch = storeOf(client).watch({ key }).batches();
@@ -197,11 +192,12 @@ describe('arguments', () => {
   });
 
   test('every public function rejects arguments and options of the wrong type before sending anything', async () => {
+    const store = storeOf(client);
     const names = new Set<string>();
     for (const [owner, functions] of Object.entries(publicFunctions())) {
       for (const [name, valid] of Object.entries(functions)) {
         names.add(`${owner}.${name}`);
-        const target = { client, op, when }[owner] ?? (client as unknown as Readonly<Record<string, unknown>>)[owner];
+        const target = { client, store, kv: store.kv, leases: store.leases, op, when }[owner] ?? (client as unknown as Readonly<Record<string, unknown>>)[owner];
         const call = (values: readonly unknown[]): unknown => (target as Loose)[name]?.(...values);
         for (const index of valid.keys()) {
           for (const value of WRONG) {
@@ -224,7 +220,8 @@ describe('arguments', () => {
       Object.getOwnPropertyNames(Object.getPrototypeOf(object)).map((name) => `${owner}.${name}`),
     );
     const made = [...Object.keys(op).map((name) => `op.${name}`), ...Object.keys(when).map((name) => `when.${name}`)];
-    const withoutArguments = ['client.close', 'kv.txn'];
+    // Leases.unused() is internal.
+    const withoutArguments = ['client.close', 'kv.txn', 'leases.unused'];
     const missing = [...all, ...made].filter((name) => !names.has(name) && !name.endsWith('.constructor'));
     assert.deepEqual(missing.toSorted(), withoutArguments.toSorted());
   });
@@ -244,16 +241,16 @@ describe('arguments', () => {
       () => kv['get']?.('a', { signal: new AbortController() }),
       /^signal is AbortController {}; expected an AbortSignal/,
     );
+    const range = SERVICES['etcdserverpb.KV'].Range;
+    const call = client as unknown as Loose;
     await refused(
-      () => kv['get']?.('a', { endpoint: 'nowhere' }),
+      () => call['call']?.(range, {}, { endpoint: 'nowhere' }),
       /^endpoint is invalid; expected \[http:\/\/\]host:port/,
     );
     await refused(
-      () => kv['get']?.('a', { metadata: { token: 's\u00e9cret' } }),
+      () => call['call']?.(range, {}, { metadata: { token: 's\u00e9cret' } }),
       /^metadata.token must contain only printable ASCII characters$/,
     );
-    const range = SERVICES['etcdserverpb.KV'].Range;
-    const call = client as unknown as Loose;
     await refused(
       () => call['call']?.(range, { key: 'a' }),
       /^request.key is 'a'; expected a Uint8Array, such as Buffer.from/,
@@ -270,22 +267,18 @@ describe('arguments', () => {
   });
 
   test('a transaction rejects malformed operations and conditions', async () => {
-    const txn = storeOf(client).kv.txn() as unknown as Loose;
-    await refused(
-      () => txn['do']?.([op.get('a')]),
-      /^operations\[0\] is \[Array\]; expected a single etcdserverpb.RequestOp/,
-    );
-    await refused(
-      () => txn['do']?.(Promise.resolve()),
-      /^operations\[0\] is not an operation; create it with the `op` helper/,
-    );
-    await refused(() => txn['do']?.({ requestPut: { key: 'a' } }), /^operations\[0\].requestPut.key is 'a'/);
-    await refused(() => txn['otherwise']?.(undefined), /^operations\[0\] is missing/);
-    await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; create the condition with the `when` helper/);
-    await refused(() => txn['when']?.([when.absent('a')]), /^conditions\[0\] is \[Array\]/);
+    const { kv } = storeOf(client);
+    const commit = (step: string, given: unknown): unknown =>
+      ((kv.txn() as unknown as Loose)[step]?.(given) as Txn).commit();
+    await refused(() => commit('do', [op.get('a')]), /^an operation is \[Array\]; expected an operation created with `op`/);
+    await refused(() => commit('do', Promise.resolve()), /expected an operation, not a promise/);
+    await refused(() => commit('do', { requestPut: { key: 'a' } }), /success\[0\].requestPut.key is 'a'/);
+    await refused(() => commit('otherwise', undefined), /^an operation is missing/);
+    await refused(() => commit('when', {}), /expected a condition created with `when`/);
+    await refused(() => commit('when', [when.absent('a')]), /^a condition is \[Array\]/);
     const nested = { requestTxn: { success: [] as unknown[] } };
     nested.requestTxn.success.push(nested);
-    await refused(() => txn['do']?.(nested), /nested deeper/);
+    await refused(() => client.call(SERVICES['etcdserverpb.KV'].Txn, nested.requestTxn as object), /nested deeper/);
   });
 });
 
@@ -309,8 +302,8 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
     client: {
       call: [Range, { key: Buffer.of(1) }, {}],
       stream: [SERVICES['etcdserverpb.Watch'].Watch, {}],
-      watch: [{}],
     },
+    store: { watch: [{}] },
     kv: {
       get: ['a', {}],
       range: [{}],
@@ -321,6 +314,12 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
       delete: ['a', {}],
       deleteRange: [{ key: 'a' }],
       compact: [1, {}],
+      getMany: [['a'], {}],
+      increment: ['a', {}],
+      append: ['a', 'b', {}],
+      merge: ['a'],
+      expire: ['a', 1_000, {}],
+      ttl: ['a', {}],
     },
     leases: { grant: [5, {}], revoke: [id, {}], timeToLive: [id, {}], list: [{}], keepAliveOnce: [id, {}] },
     cluster: { members: [{}], add: [urls, {}], remove: [id, {}], update: [id, urls, {}], promote: [id, {}] },

@@ -180,7 +180,7 @@ test("on Bun, the client verifies the server's host name and calls checkServerId
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
   const program = `
-    import { Client } from ${JSON.stringify(new URL('../src/index.js', import.meta.url))};
+    import { Client, ClientStore } from ${JSON.stringify(new URL('../src/index.js', import.meta.url))};
     const endpoints = ['https://127.0.0.1:${(server.address() as AddressInfo).port}'];
     for (const given of [
       {},
@@ -193,7 +193,7 @@ test("on Bun, the client verifies the server's host name and calls checkServerId
       const tls = { caFile: ${JSON.stringify(ca.caFile)}, ...given };
       // The long pause between attempts makes the first failure final.
       const client = new Client({ endpoints, tls, backoffMs: 60_000, backoffMaxMs: 60_000 });
-      console.log(await client.kv.get('a').then(() => 'accepted', (error) => error.message));
+      console.log(await new ClientStore(client).kv.get('a').then(() => 'accepted', (error) => error.message));
       await client.close();
     }`;
   const { stdout } = await promisify(execFile)('bun', ['--eval', program]);

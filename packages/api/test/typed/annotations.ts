@@ -23,7 +23,10 @@ export async function namesOfQuorate(): Promise<void> {
     const kv: main.Kv = opened.kv;
     const found: main.KeyValue | undefined = await opened.kv.get('a');
     const range: main.RangeResult = await opened.kv.range(ranging);
-    await opened.txn().do(...operations).commit();
+    await opened
+      .txn()
+      .do(...operations)
+      .commit();
     for await (const event of opened.watch(watching)) {
       const annotated: main.WatchEvent = event;
       console.log(store, kv, found, range, annotated);
@@ -47,7 +50,10 @@ export async function namesOfClient(): Promise<void> {
     const kv: client.Kv = opened.kv;
     const found: client.KeyValue | undefined = await opened.kv.get('a');
     const range: client.RangeResult = await opened.kv.range(ranging);
-    await opened.txn().do(...operations).commit();
+    await opened
+      .txn()
+      .do(...operations)
+      .commit();
     for await (const event of opened.watch(watching)) {
       const annotated: client.WatchEvent = event;
       console.log(store, kv, found, range, annotated);

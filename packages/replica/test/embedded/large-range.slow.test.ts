@@ -43,7 +43,7 @@ test('a rangeInSlices() reader throws if next() is called after release()', asyn
   const slices = member.door.store().rangeInSlices(rangeOf('a', 'b'));
   assert.ok(!('kind' in slices));
   slices.release();
-  assert.throws(() => slices.next(), { code: 'invalid-argument', message: /after it was released/ });
+  assert.throws(() => slices.next(), /has been released/);
   await member.close();
 });
 

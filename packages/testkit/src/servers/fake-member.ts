@@ -59,13 +59,13 @@ export class FakeMember implements Member {
    * through `door` do not appear in `entries`.
    */
   readonly door: MemberDoor = this.#withFailures(openStandalone().door);
-  /** Only get() works, which the health checks use. */
-  readonly kv: Kv = { get: (key, options) => this.#get(key, options) } as Kv;
+  /** Only the calls of the HTTP API work. */
+  readonly kv: Kv = { ...this.servedKv(undefined), get: this.#get.bind(this) } as unknown as Kv;
 
   servedKv(limits: Limits | undefined, callerDoor?: MemberDoor): ServedKv {
     if (callerDoor !== undefined) return servedKvThrough(callerDoor, { limits });
     return {
-      get: (key, options) => this.#get(key, options),
+      get: (key, options) => this.kv.get(key, options),
       put: async (key, value) => {
         await this.#injectFailure('write');
         return this.#put(key, value, limits);
