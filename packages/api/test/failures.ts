@@ -240,8 +240,9 @@ async function atServer(
 async function atClient(results: Results, after: After, command: readonly string[]): Promise<void> {
   await atServer(results, after, command, connect);
 
-  const { store, root, reach, close } = await openClients(command, 'with users');
-  after(close);
+  const opened = await openClients(command, 'with users');
+  after(() => opened.close());
+  const { store, root, reach } = opened;
   await record(results, store, DENIED);
   await record(results, root.client, {
     'connect() with an unknown option': () => connect(wrong({ ...reach, timeout: 1 })),

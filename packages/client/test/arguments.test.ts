@@ -1,11 +1,11 @@
 /** The client rejects invalid arguments before it sends anything, and copies valid ones. */
 
-import type { Txn } from '../src/index.js';
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { SERVICES } from '@quorate/proto';
 import { storeOf } from '@quorate/testkit/common/store-of';
+import type { Txn } from '../src/index.js';
 import { Client, op, when } from '../src/index.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
 
@@ -175,9 +175,7 @@ describe('arguments', () => {
       .kv.txn()
       .when(when.value(key, '=', value), when.version({ from: key, to: range.rangeEnd }, '=', 1))
       .do(op.put(key, value), op.get(key), op.delete(key), op.range({ prefix: key }))
-      .otherwise(
-        op.txn([when.absent(key)], [op.put(key, value)]),
-      );
+      .otherwise(op.txn([when.absent(key)], [op.put(key, value)]));
     const watch = storeOf(client).watch({ key }).batches();
     const scan = storeOf(client).kv.scan({ prefix: key });
     const put = storeOf(client).kv.put(key, value);
@@ -197,7 +195,9 @@ describe('arguments', () => {
     for (const [owner, functions] of Object.entries(publicFunctions())) {
       for (const [name, valid] of Object.entries(functions)) {
         names.add(`${owner}.${name}`);
-        const target = { client, store, kv: store.kv, leases: store.leases, op, when }[owner] ?? (client as unknown as Readonly<Record<string, unknown>>)[owner];
+        const target =
+          { client, store, kv: store.kv, leases: store.leases, op, when }[owner] ??
+          (client as unknown as Readonly<Record<string, unknown>>)[owner];
         const call = (values: readonly unknown[]): unknown => (target as Loose)[name]?.(...values);
         for (const index of valid.keys()) {
           for (const value of WRONG) {
@@ -269,8 +269,11 @@ describe('arguments', () => {
   test('a transaction rejects malformed operations and conditions', async () => {
     const { kv } = storeOf(client);
     const commit = (step: string, given: unknown): unknown =>
-      ((kv.txn() as unknown as Loose)[step]?.(given) as Txn).commit();
-    await refused(() => commit('do', [op.get('a')]), /^an operation is \[Array\]; expected an operation created with `op`/);
+      ((kv.txn() as unknown as Loose)[step]?.(given) as Txn | undefined)?.commit();
+    await refused(
+      () => commit('do', [op.get('a')]),
+      /^an operation is \[Array\]; expected an operation created with `op`/,
+    );
     await refused(() => commit('do', Promise.resolve()), /expected an operation, not a promise/);
     await refused(() => commit('do', { requestPut: { key: 'a' } }), /success\[0\].requestPut.key is 'a'/);
     await refused(() => commit('otherwise', undefined), /^an operation is missing/);

@@ -249,8 +249,9 @@ for (const kind of KINDS) {
         await storeOf(client).kv.put('a', 'b');
         // Each member hashes its own state, so make sure that every member has caught up. A linearizable read does
         // that.
-        for (const endpoint of servers.endpoints)
+        for (const endpoint of servers.endpoints) {
           await client.call(SERVICES['etcdserverpb.KV'].Range, { key: Buffer.from('a') }, { endpoint });
+        }
         const hashes = await Promise.all(
           servers.endpoints.map((endpoint) => client.maintenance.hash({ endpoint, revision: 2 })),
         );

@@ -94,8 +94,9 @@ test('concurrent connection attempts to the same host name share a DNS lookup', 
   const lookup = t.mock.method(dns, 'lookup', () => undefined);
   const client = new Client({ endpoints: ['slow.invalid:1'], connectTimeoutMs: 5, backoffMs: 1 });
   t.after(() => client.close());
-  for (const _ of [0, 1])
+  for (const _ of [0, 1]) {
     assert.equal((await failure(storeOf(client).kv.get('a', { deadlineMs: 100 }))).kind, 'unavailable');
+  }
   assert.equal(lookup.mock.callCount(), 1);
 });
 

@@ -1,7 +1,10 @@
 /** The plain names of both entry points fit every store. This file is compiled against the installed package. */
+import assert from 'node:assert/strict';
 import * as main from 'quorate';
 import * as client from 'quorate/client';
 import { testStore } from 'quorate/testing';
+
+declare function use(...values: readonly unknown[]): void;
 
 /** The tuple keeps each store's own type. */
 async function openAll() {
@@ -21,7 +24,7 @@ export async function namesOfQuorate(): Promise<void> {
   for (const opened of await openAll()) {
     const store: main.Store = opened;
     const kv: main.Kv = opened.kv;
-    const found: main.KeyValue | undefined = await opened.kv.get('a');
+    const found: main.KeyValue = (await opened.kv.get('a')) ?? assert.fail();
     const range: main.RangeResult = await opened.kv.range(ranging);
     await opened
       .txn()
@@ -29,7 +32,7 @@ export async function namesOfQuorate(): Promise<void> {
       .commit();
     for await (const event of opened.watch(watching)) {
       const annotated: main.WatchEvent = event;
-      console.log(store, kv, found, range, annotated);
+      use(store, kv, found, range, annotated);
     }
   }
 
@@ -37,7 +40,7 @@ export async function namesOfQuorate(): Promise<void> {
   const misspelt: main.WatchOptions = { prefx: 'a/' };
   // @ts-expect-error a store is no Kv
   const store: main.Kv = testStore();
-  console.log(misspelt, store);
+  use(misspelt, store);
 }
 
 export async function namesOfClient(): Promise<void> {
@@ -48,7 +51,7 @@ export async function namesOfClient(): Promise<void> {
   for (const opened of await openAll()) {
     const store: client.Store = opened;
     const kv: client.Kv = opened.kv;
-    const found: client.KeyValue | undefined = await opened.kv.get('a');
+    const found: client.KeyValue = (await opened.kv.get('a')) ?? assert.fail();
     const range: client.RangeResult = await opened.kv.range(ranging);
     await opened
       .txn()
@@ -56,7 +59,7 @@ export async function namesOfClient(): Promise<void> {
       .commit();
     for await (const event of opened.watch(watching)) {
       const annotated: client.WatchEvent = event;
-      console.log(store, kv, found, range, annotated);
+      use(store, kv, found, range, annotated);
     }
   }
 
@@ -64,5 +67,5 @@ export async function namesOfClient(): Promise<void> {
   const misspelt: client.WatchOptions = { prefx: 'a/' };
   // @ts-expect-error a store is no Kv
   const store: client.Kv = testStore();
-  console.log(misspelt, store);
+  use(misspelt, store);
 }

@@ -192,8 +192,8 @@ function createRevisionRaiser(
         triesNext,
       });
     } catch (error) {
-      if (!hasHttp && (await target.client.maintenance.status().catch(() => undefined)) !== undefined)
-        httpFailures += 1;
+      const { maintenance } = target.client;
+      if (!hasHttp && (await maintenance.status().catch(() => undefined)) !== undefined) httpFailures += 1;
       if (hasHttp || httpFailures < HTTP_FAILURES_MAX) throw error;
       return undefined;
     }

@@ -82,8 +82,9 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       for (let index = 0; index < 300; index += 1) {
         await storeOf(source).kv.put(`live${index % 50}`, `v${index}`);
         if (index % 10 === 0) await storeOf(source).kv.deleteRange({ key: `k${index}` });
-        if (index === 150)
+        if (index === 150) {
           await storeOf(source).kv.compact((await storeOf(source).kv.range({ countOnly: true })).revision);
+        }
       }
       await waitUntil(
         async () => (await storeOf(source).kv.get('short')) === undefined,
@@ -109,8 +110,9 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   test('migrate preserves the creation order of leased keys and gives each a distinct revision', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const lease = await storeOf(source).leases.grant(60);
-      for (const key of ['q/3', 'q/1', 'q/2', 'q/0', 'q/1'])
+      for (const key of ['q/3', 'q/1', 'q/2', 'q/0', 'q/1']) {
         await storeOf(source).kv.put(key, key, { lease: lease.id });
+      }
       for (const key of ['r/3', 'r/1', 'r/2', 'r/1']) await storeOf(source).kv.put(key, key);
       await migrate();
       const queue = await storeOf(target).kv.range({ prefix: 'q/', sort: { by: 'create' } });
@@ -156,8 +158,9 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       await waitUntil(async () => (await storeOf(target).kv.get('largest'))?.value[0] === 8, 'the second one is, too');
       cutOver.abort();
       assert.equal((await migrating).keys, 5);
-      for (const key of keys)
+      for (const key of keys) {
         assert.deepEqual((await storeOf(target).kv.get(key))?.value, Buffer.from([0xff, 0, 0x80]));
+      }
     });
   });
 

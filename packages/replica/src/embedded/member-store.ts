@@ -85,8 +85,9 @@ export class MemberStore extends Store implements Member {
       const cause = this.draining.aborted || hasLeft ? undefined : error;
       backend.stopError = () => (cause === undefined ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
-      if (cause !== undefined)
+      if (cause !== undefined) {
         Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(options.dir) });
+      }
     });
   }
 

@@ -87,7 +87,7 @@ export class Server {
 
   /** Checks that the output shows no warning of Quorate, no second open() and no leaked listener. */
   checkQuiet(): void {
-    assert.doesNotMatch(this.process.logLines().join('\n'), /QUORATE_|StoreError|StoreError|data-folder|MaxListeners/);
+    assert.doesNotMatch(this.process.logLines().join('\n'), /QUORATE_|StoreError|data-folder|MaxListeners/);
   }
 
   /** Checks that ten jobs and four scheduled runs are all handled by the given version of the workers. */

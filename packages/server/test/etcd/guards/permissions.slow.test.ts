@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { type ServedDoor, UserDoor } from '@quorate/replica/serving';
+import { UserDoor } from '@quorate/replica/serving';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { clientsOf, PASSWORD, setUpAuth, startWithCertificates } from '@quorate/testkit/servers/auth-server';
 import { LEASE, ROWS, type TokenCaller } from '@quorate/testkit/servers/permission-table';
@@ -135,7 +135,7 @@ describe('password authentication', () => {
 test("changing the root password invalidates root's existing JSON Web Tokens", async (t) => {
   const server = await runEtcd(t);
   const tokens = await setUpAuth(server);
-  const door = server.member.door as ServedDoor;
+  const { door } = server.member;
   const withNewToken = (): UserDoor => new UserDoor(door, { user: 'root', revision: door.rights().auth.revision });
   const stolen = withNewToken();
   await call(server, AUTH.UserChangePassword, { name: 'root', password: `new ${PASSWORD}` }, { token: tokens.root });
