@@ -11,6 +11,7 @@ export { JobError, type KeptStore, type KeptTasks, keepStore, op, StoreError, wh
 export * from '@quorate/api/store-types';
 export type {
   Alarm,
+  AlarmKind,
   AppliedMetrics,
   AuthOptions,
   AuthPermission,
@@ -32,8 +33,10 @@ export type {
   MemberMetrics,
   MemberStatus,
   PeerMetrics,
+  PermissionType,
   RestoreOptions,
   RestoreResult,
+  Role,
   SnapshotSummary,
   WorkMetrics,
 } from '@quorate/replica';

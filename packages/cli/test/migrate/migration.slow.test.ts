@@ -312,13 +312,10 @@ describe('source and target reconciliation', () => {
     const { revision: known } = await storeOf(source).kv.range({ countOnly: true });
     const { targetRevision } = await migrate({ raiseRevision: raiserOf(member) });
     assert.ok(targetRevision > known);
-    const gone = storeOf(target)
-      .watch({ key: 'a', startRevision: known + 1 })
-      [Symbol.asyncIterator]();
+    const store = storeOf(target);
+    const gone = store.watch({ key: 'a', startRevision: known + 1 })[Symbol.asyncIterator]();
     await assert.rejects(gone.next(), { etcdName: 'Compacted' });
-    const fresh = storeOf(target)
-      .watch({ key: 'a', startRevision: targetRevision + 1 })
-      [Symbol.asyncIterator]();
+    const fresh = store.watch({ key: 'a', startRevision: targetRevision + 1 })[Symbol.asyncIterator]();
     const next = fresh.next();
     const { revision } = await storeOf(target).kv.put('a', 'new');
     assert.equal(revision, targetRevision + 1);

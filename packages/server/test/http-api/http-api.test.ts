@@ -446,7 +446,7 @@ test('/health fails on both NOSPACE and CORRUPT alarms, but /readyz fails only o
 
 test('/cluster/raise-revision raises the revision above a given non-negative integer', async () => {
   const { api, member } = setUp();
-  Object.assign(member.kv, {
+  Object.assign(member, {
     execute: ({ operation }: { readonly operation: { readonly kind: string; readonly revision: number } }) => {
       assert.equal(operation.kind, 'raise-revision');
       return Promise.resolve({ kind: 'compact', revision: operation.revision + 1 });

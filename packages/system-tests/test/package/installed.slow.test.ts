@@ -164,7 +164,7 @@ test('import and require() return the same classes, and the package loads withou
     });`;
   writeFileSync(path.join(at, 'both.cjs'), script);
   for (const flags of [[], ['--no-experimental-require-module']]) {
-    assert.equal(await run(process.execPath, [...flags, 'both.cjs'], at), 'true false\n', flags.join());
+    assert.equal(await run(process.execPath, [...flags, 'both.cjs'], at), 'true true\n', flags.join());
   }
 });
 

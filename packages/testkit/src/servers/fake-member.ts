@@ -40,6 +40,8 @@ export class FakeMember implements Member {
   readonly lastReads: string[] = [];
   members: MemberInfo[];
   role: MemberStatus['role'] = 'leader';
+  /** Responds to the HTTP API's commands. A test that needs one replaces this function. */
+  execute: ServedKv['execute'] = () => Promise.reject(new Error('not used'));
   closeCount = 0;
   clusterId = 77;
   quotaBytes = -1;
@@ -80,7 +82,7 @@ export class FakeMember implements Member {
         await this.#injectFailure('write');
         return { revision: this.#revision, deleted: this.entries.delete(toKey(key)) ? 1 : 0, previous: [] };
       },
-      execute: () => Promise.reject(new Error('not used')),
+      execute: (command) => this.execute(command),
     };
   }
 
