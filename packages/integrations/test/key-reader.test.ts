@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
 import { Keyv } from 'keyv';
-import { KeyvStore } from '../src/keyv.js';
 import { KeyReader } from '../src/key-reader.js';
+import { KeyvStore } from '../src/keyv.js';
 
 for (const bytesMax of [undefined, 2 ** 20]) {
   test(`Keyv's getMany() is one read, with bytesMax ${bytesMax}`, async (t) => {
