@@ -1,7 +1,8 @@
 import { Client } from 'quorate/client';
 import { SERVICES } from 'quorate/proto';
 
-const client = new Client({ endpoints: ['localhost:2379'] });
+const endpoint = 'localhost:2379';
+const client = new Client({ endpoints: [endpoint] });
 
 console.log((await client.cluster.members()).members.length); // => 1
 
@@ -9,7 +10,7 @@ console.log((await client.cluster.members()).members.length); // => 1
 const { Put, Range } = SERVICES['etcdserverpb.KV'];
 const key = Buffer.from('colour');
 await client.call(Put, { key, value: Buffer.from('blue') });
-const { count } = await client.call(Range, { key }, { endpoint: 'localhost:2379' });
+const { count } = await client.call(Range, { key }, { endpoint });
 console.log(count); // => 1
 
 await client.close();

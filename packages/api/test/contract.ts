@@ -137,7 +137,7 @@ export function testContract(kind: StoreKind): void {
 
     test('the empty key is never found and cannot be written', async () => {
       assert.equal(await store.kv.get(''), undefined);
-      const code = 'execute' in store.kv ? 'key-empty' : 'invalid-argument';
+      const code = 'cluster' in store ? 'key-empty' : 'invalid-argument';
       for (const write of [store.kv.put('', 'x'), store.kv.create('', 'x'), store.kv.delete('')]) {
         await assert.rejects(write, { code, kind: 'invalid', outcome: 'invalid' });
       }
