@@ -12,6 +12,7 @@ import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { OWN_FENCE } from '../store/writes.js';
+import { writeOfEntry } from './entry-writes.js';
 import { isHistoryGap, retryUntilAborted } from './retry.js';
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
@@ -190,7 +191,9 @@ export class WaitQueueEntry {
       const backend = BasicStore.backendOf(store);
       const deletion = [{ requestDeleteRange: { key: this.#keyBytes } }];
       const success = isExposed ? [{ requestRange: { key: this.#keyBytes } }] : deletion;
-      const { succeeded, results } = await lease.unlessLost(backend.txn({ compare, success }, NO_LIMIT));
+      const { succeeded, results } = await lease.unlessLost(
+        writeOfEntry(store, 'release', this.key, { compare, success }, NO_LIMIT),
+      );
       // The application may have taken the key off its lease, as kv.expire() does. The revocation would then miss it.
       if (results[0]?.kind === 'range' && results[0].keyValues[0]?.lease !== lease.granted.id) {
         await lease.unlessLost(backend.txn({ compare, success: deletion }, NO_LIMIT));

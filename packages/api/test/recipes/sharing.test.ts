@@ -112,3 +112,38 @@ test('a party that gives up no longer counts, and does not end the wait of the o
   assert.equal(passed, 0);
   await Promise.all([...parties, arrive()]);
 });
+
+test('concurrent locks of different names share their writes, and those of one name do not', async (t) => {
+  await using store = testStore();
+  const { mock } = t.mock.method(BasicStore.backendOf(store), 'txn');
+  const held = await Promise.all(times(64, (at) => store.lock(`name-${at}`)));
+  await Promise.all(held.map((lock) => lock.release()));
+  assert.ok(mock.callCount() <= 16, `${mock.callCount()} transactions`);
+  assert.equal((await store.kv.range({ prefix: 'name-' })).count, 0);
+
+  const permits = await Promise.all(times(8, () => store.semaphore('one', { count: 8 })));
+  assert.equal(new Set(permits.map(({ revision }) => revision)).size, 8);
+});
+
+test('locks whose names nest exclude their own holders only, when they share a revision', async () => {
+  await using store = testStore();
+  const names = ['first', 'a', 'a/b', 'a/b/c'];
+  const other = store.another();
+  const held = await Promise.all(names.map((name) => other.lock(name)));
+  const got: string[] = [];
+  const waiting = names.map((name) => store.lock(name, () => void got.push(name)));
+  await store.clock.advance(100);
+
+  for (const [at, lock] of held.entries()) {
+    assert.deepEqual(got, names.slice(0, at));
+    await Promise.all([lock.release(), waiting[at]]);
+  }
+});
+
+test('a lock that cannot be written does not fail the locks that began with it', async () => {
+  await using store = testStore();
+  await Promise.all(times(3, (at) => store.lock(`warm-${at}`, () => {})));
+  const [lease] = await store.leases.list();
+  await store.leases.revoke(lease as bigint);
+  await Promise.all(times(3, (at) => store.lock(`name-${at}`, () => {})));
+});
