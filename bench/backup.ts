@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { type MemberStore, open } from '@quorate/replica';
+import { type MemberStore, open } from '@quorate/member';
 import { median } from './etcd/statistics.js';
 
 const { values } = parseArgs({

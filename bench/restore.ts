@@ -17,7 +17,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { type MemberStore, type OpenOptions, open } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { startS3Server } from '@quorate/testkit/servers/s3';

@@ -15,7 +15,7 @@ import { packagesWith, ROOT, read, sources } from './files.js';
 const PACKAGE_SHARE_MAX = 0.3;
 
 /** The packages that make up a member, and the most source lines that each may have. */
-const MEMBER_PACKAGES: readonly string[] = ['io', 'wal', 'transport', 'core', 'backup', 'replica'];
+const MEMBER_PACKAGES: readonly string[] = ['io', 'wal', 'transport', 'replica', 'backup', 'member'];
 const MEMBER_PACKAGE_LINES_MAX = 15_000;
 
 /**
@@ -27,17 +27,17 @@ const ORDER: Readonly<Record<string, string>> = {
   raft: 'common config log tracking . testing',
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
-  store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
+  'state-machine': 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
   'etcd-files': '.',
   api: 'common node arguments store recipes recipes/channel recipes/queue recipes/schedule recipes/transact .',
   io: 'interfaces ownership system passwords disk tls virtual .',
   wal: 'format .',
   transport: 'wire tcp virtual',
-  core: 'common members state requests timing versions time admission compaction snapshots checks boot .',
+  replica: 'common members state requests timing versions time admission compaction snapshots checks boot .',
   backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
-  replica:
+  member:
     'member/interface member/arguments member/start member/backup member/repair member member/reopening embedded .',
-  integrations: 'waiting-calls.ts key-order.ts key-reader.ts prefixed-store.ts bounded-store.ts socket.io .',
+  adapters: 'waiting-calls.ts key-order.ts key-reader.ts prefixed-store.ts bounded-store.ts socket.io .',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
   server: `runtime common config budget http tls auth traffic http-api
@@ -56,14 +56,14 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/common/src': [],
   'packages/raft/src': [],
   'packages/proto/src': [],
-  'packages/store/src': ['@quorate/proto/*'],
-  'packages/io/src/interfaces': ['@quorate/store/*'],
+  'packages/state-machine/src': ['@quorate/proto/*'],
+  'packages/io/src/interfaces': ['@quorate/state-machine/*'],
   'packages/io/src/ownership': [],
   'packages/wal/src': ['@quorate/raft/*', '@quorate/io'],
-  'packages/transport/src/wire': ['@quorate/raft/*', '@quorate/store/*', '@quorate/io'],
-  'packages/core/src': [
+  'packages/transport/src/wire': ['@quorate/raft/*', '@quorate/state-machine/*', '@quorate/io'],
+  'packages/replica/src': [
     '@quorate/raft/*',
-    '@quorate/store/*',
+    '@quorate/state-machine/*',
     '@quorate/io',
     '@quorate/wal',
     '@quorate/transport/wire',

@@ -10,13 +10,13 @@ export interface Library {
 
 export const LIBRARIES: readonly Library[] = [
   { name: 'index', module: 'library/dist/src/index.js' },
-  { name: 'testing', module: 'replica/dist/src/test-store.js' },
+  { name: 'testing', module: 'member/dist/src/test-store.js' },
   { name: 'ui', module: 'server/dist/src/ui/mount.js' },
   // Browser bundlers use this entry point instead of the Node.js client.
   { name: 'browser', module: 'client/dist/src/browser/index.js' },
   ...['client', 'raft', 'simulator', 'proto', 'grpc'].map((name) => ({ name, module: `${name}/dist/src/index.js` })),
   ...['express-session', 'fastify-session', 'express-rate-limit', 'keyv', 'unstorage', 'socket.io'].map((name) => ({
     name,
-    module: `integrations/dist/src/${name}.js`,
+    module: `adapters/dist/src/${name}.js`,
   })),
 ];

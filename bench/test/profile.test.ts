@@ -31,13 +31,13 @@ const TREE: CallTree = callTree(
   (garbage collector) - 6
   onStreamRead node:internal/stream_base_commons 2
     frame file:///x/packages/grpc/dist/src/http2/receiver.js 3
-      put file:///x/packages/store/dist/src/write/writer.js 20
+      put file:///x/packages/state-machine/dist/src/write/writer.js 20
         slice node:buffer 1
           latin1Slice - 4
     writeGeneric node:internal/stream_base_commons 0
       writeBuffer - 50
   #run file:///x/packages/io/dist/src/disk/file-disk.js 7
-  tick file:///x/packages/replica/dist/src/member.js 3
+  tick file:///x/packages/member/dist/src/member.js 3
 `),
 );
 

@@ -13,7 +13,7 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ClientStore, connect } from '@quorate/client';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { APP_USER, CENTURY_MS, type Expected, momentOf, ROOT_USER } from '@quorate/testkit/releases/state';
 

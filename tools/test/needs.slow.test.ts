@@ -4,7 +4,7 @@ import { usesBundle, usesDeclarations } from '../tests/needs.js';
 
 test('usesBundle() returns false for unit tests', () => {
   assert.equal(usesBundle('packages/wal/test/identity.test.ts'), false);
-  assert.equal(usesBundle('packages/store/test/store.test.ts'), false);
+  assert.equal(usesBundle('packages/state-machine/test/store.test.ts'), false);
 });
 
 test('usesBundle() returns true for tests that run a bundled program directly or indirectly', () => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
-import type { MovableClock } from '@quorate/replica/test-store';
+import type { MovableClock } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { testBounds } from './bounds-contract.js';
 import { testChannels } from './channel-contract.js';

@@ -1,7 +1,7 @@
 /** Tests the calls that free space in a full test store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 async function fill(store: TestStore): Promise<void> {
   await assert.rejects(

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { compileFunction } from 'node:vm';
 import { op, type Store, StoreError, when } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { Gauge, register } from 'prom-client';
 
 /** Runs an example without its own store and its output, and returns one of its variables. */

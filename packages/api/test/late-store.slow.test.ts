@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { userFolder } from './user-folder.js';
 

@@ -9,7 +9,7 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { type MemberStore, open } from '@quorate/replica';
+import { type MemberStore, open } from '@quorate/member';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { ROUNDS } from './leak-rounds.js';
 
@@ -17,7 +17,7 @@ setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
 // A member keeps megabytes of its latest log in memory, whose filling would look like a leak.
-const { LogWindow } = await import(new URL('compaction/log-window.js', import.meta.resolve('@quorate/core')).href);
+const { LogWindow } = await import(new URL('compaction/log-window.js', import.meta.resolve('@quorate/replica')).href);
 LogWindow.prototype.compactTo = () => Infinity;
 
 const PARALLEL = 20;

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { op, type Store, when } from '@quorate/api';
 import { type ClientStore, connect } from '@quorate/client';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { addUser, openClients } from './stores.js';
 

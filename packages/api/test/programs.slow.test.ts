@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Run, Store } from '@quorate/api';
-import type { MovableClock } from '@quorate/replica/test-store';
+import type { MovableClock } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { z } from 'zod';
 import { type Opened, STORES } from './stores.js';

@@ -10,7 +10,7 @@ import type { Store } from '@quorate/api';
 import { type ClientOptions, type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import { open } from '@quorate/library/sharing/open';
-import { TestStore, testStore } from '@quorate/replica/test-store';
+import { TestStore, testStore } from '@quorate/member/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
 import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
 import { startWithLaggingFollower } from './lagging-follower.js';

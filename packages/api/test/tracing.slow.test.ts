@@ -4,7 +4,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { instrumentBackend } from '../src/store/instrumented-backend.js';
 import { STORES } from './stores.js';
 

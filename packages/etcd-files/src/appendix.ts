@@ -7,7 +7,7 @@
  *                | a backup of the state without its keys, in pieces of: length u32 | bytes. The length 0 ends it.
  */
 import { readVarint, VARINT_BYTES_MAX, varintBytes, writeVarint } from '@quorate/common/integers';
-import type { OrderedVersions } from '@quorate/store';
+import type { OrderedVersions } from '@quorate/state-machine';
 import { type BoltMeta, corruptionError } from './bolt-reader.js';
 import { INITIAL_TRANSACTION_ID } from './bolt-writer.js';
 import type { FileWindow } from './file-window.js';

@@ -14,7 +14,7 @@ import {
   type PermissionType,
   type Role,
   type User,
-} from '@quorate/store';
+} from '@quorate/state-machine';
 import { type BoltReader, corruptionError } from './bolt-reader.js';
 import { type OutputBucket, type OutputRow, rowOf } from './bolt-writer.js';
 import { encodeFields, ProtobufFieldReader } from './fields.js';

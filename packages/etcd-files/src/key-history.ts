@@ -2,7 +2,7 @@
  * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for
  * each change. The values stay in the file, and are read again when their key is written out.
  */
-import { NO_LEASE, type StateWriter } from '@quorate/store';
+import { NO_LEASE, type StateWriter } from '@quorate/state-machine';
 import { type BoltRow, corruptionError } from './bolt-reader.js';
 import type { FileWindow } from './file-window.js';
 import { decodeKeyRow, decodeRevision, isDeletion } from './key-rows.js';

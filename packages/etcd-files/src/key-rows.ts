@@ -5,7 +5,7 @@
  *     value   1 key | 2 create revision | 3 mod revision | 4 version | 5 value | 6 lease; a deletion has only the key
  */
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import { NO_LEASE, type OrderedVersions, REVISION_MAX, type WrittenVersion } from '@quorate/store';
+import { NO_LEASE, type OrderedVersions, REVISION_MAX, type WrittenVersion } from '@quorate/state-machine';
 import { corruptionError } from './bolt-reader.js';
 import type { OutputRow } from './bolt-writer.js';
 import { int64Bytes, ProtobufFieldReader } from './fields.js';

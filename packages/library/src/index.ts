@@ -39,8 +39,8 @@ export type {
   Role,
   SnapshotSummary,
   WorkMetrics,
-} from '@quorate/replica';
-export { inspectSnapshot, MemberStore, openStandalone, restore } from '@quorate/replica';
+} from '@quorate/member';
+export { inspectSnapshot, MemberStore, openStandalone, restore } from '@quorate/member';
 export type {
   Config,
   ConfigEntry,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import type { Store } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { type KeptStore, type KeptTasks, keepStore } from '../src/index.js';
 

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type Member, openStandalone } from '@quorate/replica';
+import { type Member, openStandalone } from '@quorate/member';
 import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/startup/log.js';
 import { ForeignClusterTracker, SplitBrainDetector } from '../src/startup/split-brain-detector.js';

@@ -1,5 +1,5 @@
 /** Mutants that break terms, votes, role changes and leadership transfer. */
-import { inCore, inRaft, inWal, type Mutant, raftTest } from './mutant.js';
+import { inRaft, inReplica, inWal, type Mutant, raftTest } from './mutant.js';
 
 const NOBODY_ASKS_AGAIN =
   'it costs an election or a handing over that is tried again, in no bound that the calm could tell from bad luck';
@@ -11,12 +11,12 @@ export const elections: readonly Mutant[] = [
     planted: 'replica: the term is written first, the vote with the next write; both count as durable after the first',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'persistence',
         'this.#deps = deps;',
         'this.#deps = deps; this.voteWrittenIn = deps.raft.core.vote === 0 ? 0 : deps.raft.core.term;',
       ),
-      inCore(
+      inReplica(
         'persistence',
         'wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {',
         `let step = hardState;

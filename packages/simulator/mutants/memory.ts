@@ -1,5 +1,5 @@
 /** Mutants that let readers or small requests fill the quota or the memory. */
-import { inCore, inStore, type Mutant } from './mutant.js';
+import { inReplica, inStateMachine, type Mutant } from './mutant.js';
 
 const found = {
   bug: 'own',
@@ -13,24 +13,24 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'unread-watch-fills-the-quota',
     planted: 'history: a watch that is not read keeps four budgets of history, even if they fill the quota',
-    edits: [inCore('compaction/history', 'freeBytes / 2', 'Infinity')],
+    edits: [inReplica('compaction/history', 'freeBytes / 2', 'Infinity')],
   },
   {
     ...found,
     name: 'readers-are-never-aborted',
     planted: 'store: stalled readers keep their versions, however much memory they hold together',
-    edits: [inStore('keyspace/readers', 'abort(cost.reader);', '')],
+    edits: [inStateMachine('keyspace/readers', 'abort(cost.reader);', '')],
   },
   {
     ...found,
     name: 'writes-are-charged-by-their-request',
     planted: 'quota: a put that keeps, appends to or merges into a value is charged only the bytes that were sent',
-    edits: [inStore('write/cost', 'keyBytes + keptBytes + newBytes', 'keyBytes + newBytes')],
+    edits: [inStateMachine('write/cost', 'keyBytes + keptBytes + newBytes', 'keyBytes + newBytes')],
   },
   {
     ...found,
     name: 'pending-writes-are-free',
     planted: 'quota: the leader reserves nothing for the writes that it has proposed and not applied',
-    edits: [inCore('admission/write-admission', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
+    edits: [inReplica('admission/write-admission', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
   },
 ];

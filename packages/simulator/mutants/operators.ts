@@ -1,5 +1,5 @@
 /** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
-import { cliTest, coreTest, inCore, inIo, inReplica, inTransport, ioTest, type Mutant } from './mutant.js';
+import { cliTest, inIo, inMember, inReplica, inTransport, ioTest, type Mutant, replicaTest } from './mutant.js';
 
 const foundInDeployments = {
   bug: 'own',
@@ -15,13 +15,13 @@ export const operators: readonly Mutant[] = [
     planted: 'stop conditions: a member stops as soon as one other calls it removed, though it has a quorum',
     kind: 'liveness',
     edits: [
-      inCore(
+      inReplica(
         'stop-conditions',
         "return voteResult(config, (id) => !reporters.has(id)) === 'lost';",
         'return reporters.size > 0;',
       ),
     ],
-    test: coreTest('stop-conditions'),
+    test: replicaTest('stop-conditions'),
   },
   {
     bug: 'own',
@@ -29,8 +29,8 @@ export const operators: readonly Mutant[] = [
     planted:
       'bootstrap: a member with an empty directory bootstraps the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
-    edits: [inCore('boot/static-bootstrap', 'isLastCall && responded >= quorum', 'isLastCall')],
-    test: coreTest('boot/static-bootstrap'),
+    edits: [inReplica('boot/static-bootstrap', 'isLastCall && responded >= quorum', 'isLastCall')],
+    test: replicaTest('boot/static-bootstrap'),
   },
   {
     bug: 'own',
@@ -38,28 +38,28 @@ export const operators: readonly Mutant[] = [
     planted: 'peers: what others say of the places of members counts for nothing',
     kind: 'liveness',
     edits: [
-      inCore(
+      inReplica(
         'members/peers',
         'learnAddress({ id, address }) {',
         'learnAddress({ id, address }) {\n        return false;',
       ),
     ],
-    test: coreTest('members/peers'),
+    test: replicaTest('members/peers'),
   },
   {
     bug: 'own',
     name: 'earlier-move-believed',
     planted: 'peers: an address in the log replaces a later one, under which the member has introduced itself',
     kind: 'liveness',
-    edits: [inCore('members/peers', 'if (state.reportedAddress === from)', 'if (from !== to)')],
-    test: coreTest('members/peers'),
+    edits: [inReplica('members/peers', 'if (state.reportedAddress === from)', 'if (from !== to)')],
+    test: replicaTest('members/peers'),
   },
   {
     bug: 'own',
     name: 'lost-answer-founds',
     planted: 'boot: a member that was told nothing bootstraps a cluster, though one has just added it',
     kind: 'safety',
-    edits: [inCore('boot/boot', "if (response.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
+    edits: [inReplica('boot/boot', "if (response.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
   },
   {
     bug: 'own',
@@ -67,7 +67,7 @@ export const operators: readonly Mutant[] = [
     planted: 'leader: a join that waits for another change is carried out as it was planned before that change',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'requests/admin-handler',
         'this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));',
         'this.#add(request, (request.plan ??= planAdd(this.#view(request), operation.request, this.#newMemberId())));',
@@ -79,7 +79,7 @@ export const operators: readonly Mutant[] = [
     name: 'restored-apart-under-one-id',
     planted: 'restore: members whose revisions were raised differently get the ids of one cluster',
     kind: 'safety',
-    edits: [inReplica('member/arguments/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
+    edits: [inMember('member/arguments/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
     test: cliTest('backup/restore-plan'),
   },
   {
@@ -88,8 +88,8 @@ export const operators: readonly Mutant[] = [
     planted: 'driver: a process that stood still goes on at once, though another one may have taken its data directory',
     kind: 'safety',
     edits: [
-      inCore('driver', 'if (this.#ownership?.mayBeLost === true)', 'if (false)'),
-      inCore('driver', 'if (!ownership.mayBeLost)', 'if (true)'),
+      inReplica('driver', 'if (this.#ownership?.mayBeLost === true)', 'if (false)'),
+      inReplica('driver', 'if (!ownership.mayBeLost)', 'if (true)'),
     ],
   },
   {
@@ -107,13 +107,13 @@ export const operators: readonly Mutant[] = [
     ...foundInDeployments,
     name: 'former-member-bootstraps',
     planted: 'boot: a removed member that has set its data aside counts as new',
-    edits: [inCore('boot/boot', 'readIdentity(io.disk, io.platform, FORMER_IDENTITY_FILE)', 'undefined')],
+    edits: [inReplica('boot/boot', 'readIdentity(io.disk, io.platform, FORMER_IDENTITY_FILE)', 'undefined')],
   },
   {
     ...foundInDeployments,
     name: 'second-cluster-ignored',
     planted: 'second cluster: a member stays ready beside a working cluster of its size',
-    edits: [inCore('members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
+    edits: [inReplica('members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
   },
   {
     ...foundInDeployments,

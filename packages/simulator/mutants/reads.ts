@@ -1,5 +1,5 @@
 /** Mutants that break linearizable reads. */
-import { inCore, inRaft, type Mutant, raftTest } from './mutant.js';
+import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
 
 const LEASE_REFUSAL = "if (core.options.reads !== 'lease' || core.leaseBroken || core.isRetiring)";
 
@@ -42,7 +42,7 @@ export const reads: readonly Mutant[] = [
     planted: 'reads: a read joins the batch whose question has left already',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'requests/reads',
         'const context = this.#context + 1;',
         `let open;
@@ -165,7 +165,7 @@ export const reads: readonly Mutant[] = [
     planted: 'reads: the first one after a start does not wait until the state has caught up',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'requests/reads',
         'this.#confirmed.push({ index: state.index, reads: batch.reads });',
         'this.#confirmed.push({ index: this.first === undefined ? 0 : state.index, reads: batch.reads });\n        this.first = false;',
@@ -177,6 +177,6 @@ export const reads: readonly Mutant[] = [
     name: 'reads-do-not-wait',
     planted: 'reads: served as soon as they are confirmed, whatever is applied',
     kind: 'safety',
-    edits: [inCore('requests/reads', 'batch.index <= appliedIndex ? due : kept', 'true ? due : kept')],
+    edits: [inReplica('requests/reads', 'batch.index <= appliedIndex ? due : kept', 'true ? due : kept')],
   },
 ];

@@ -1,5 +1,5 @@
 /** Mutants that break the appending, acknowledging and committing of log entries. */
-import { inCore, inRaft, type Mutant, raftTest } from './mutant.js';
+import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
 
 const HEALED = 'what it loses is sent again, so nothing stands still for good';
 
@@ -124,7 +124,7 @@ export const replication: readonly Mutant[] = [
     planted: 'replica: when a write ends, only the oldest of the turns that wait for it is settled',
     kind: 'liveness',
     edits: [
-      inCore(
+      inReplica(
         'persistence',
         'while (this.#unpersisted[0]?.durable === true) {',
         'if (this.#unpersisted[0]?.durable === true) {',

@@ -1,5 +1,5 @@
 /** Mutants that break client responses or the state machine. */
-import { coreTest, inApi, inCore, inStore, type Mutant, storeTest } from './mutant.js';
+import { inApi, inReplica, inStateMachine, type Mutant, replicaTest, stateMachineTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
   {
@@ -7,8 +7,8 @@ export const requests: readonly Mutant[] = [
     name: 'answer-of-another-entry',
     planted: 'requests: a proposal is answered by whatever is applied at its index',
     kind: 'safety',
-    edits: [inCore('requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
-    test: coreTest('requests/requests'),
+    edits: [inReplica('requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'B30',
@@ -16,7 +16,7 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: an unknown outcome is told as a refusal',
     kind: 'safety',
     edits: [
-      inCore('common/failure', "failure('outcome-unknown', 'unknown',", "failure('outcome-unknown', 'rejected',"),
+      inReplica('common/failure', "failure('outcome-unknown', 'unknown',", "failure('outcome-unknown', 'rejected',"),
     ],
   },
   {
@@ -25,10 +25,10 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: what nobody may be left to decide is never answered',
     kind: 'liveness',
     edits: [
-      inCore('requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
-      inCore('requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
+      inReplica('requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
+      inReplica('requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
     ],
-    test: coreTest('requests/requests'),
+    test: replicaTest('requests/requests'),
     outOfReach: 'clients of the simulator have time limits of their own, as real ones have',
   },
   {
@@ -37,7 +37,7 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: what was sent to a leader that is lost is sent to the next one',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'requests/requests',
         `this.#forwarded.takeIf(isLate))
             this.end(request, outcomeUnknown);`,
@@ -45,7 +45,7 @@ export const requests: readonly Mutant[] = [
             this.wait(request);`,
       ),
     ],
-    test: coreTest('requests/requests'),
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -53,7 +53,7 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: a proposal at an index that a snapshot jumped over is taken for overwritten and proposed again',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'requests/requests',
         `takeIf((_, at) => at <= index))
             this.#failProposed(proposed, outcomeUnknown);`,
@@ -61,7 +61,7 @@ export const requests: readonly Mutant[] = [
             proposed.overwritten();`,
       ),
     ],
-    test: coreTest('requests/requests'),
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -69,16 +69,18 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: a proposal whose index this leader uses again is proposed again, though another log may hold it',
     kind: 'safety',
-    edits: [inCore('requests/requests', 'this.#displaced.push({ index, proposed: former });', 'former.overwritten();')],
-    test: coreTest('requests/requests'),
+    edits: [
+      inReplica('requests/requests', 'this.#displaced.push({ index, proposed: former });', 'former.overwritten();'),
+    ],
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'own',
     name: 'forwarded-request-taken-twice',
     planted: 'requests: a forwarded request that arrives twice is proposed twice',
     kind: 'safety',
-    edits: [inCore('requests/received-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
-    test: coreTest('requests/requests'),
+    edits: [inReplica('requests/received-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -86,8 +88,8 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: what a removed member had forwarded is taken again when it comes a second time, for it is forgotten',
     kind: 'safety',
-    edits: [inCore('requests/request-router', 'this.#deps.isRemoved(from) || ', '')],
-    test: coreTest('requests/requests'),
+    edits: [inReplica('requests/request-router', 'this.#deps.isRemoved(from) || ', '')],
+    test: replicaTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -96,13 +98,13 @@ export const requests: readonly Mutant[] = [
       'requests: a member that restarts numbers what it forwards from 1 again, so a response to its former life ends another request',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'replica',
         "new Requests(1 + io.random.stream('forward-ids').integer(FORWARD_ID_BOUND))",
         'new Requests(1)',
       ),
     ],
-    test: coreTest('requests/follower-writes.slow'),
+    test: replicaTest('requests/follower-writes.slow'),
   },
   {
     bug: 'B75',
@@ -114,24 +116,28 @@ export const requests: readonly Mutant[] = [
       // This edit only exposes the mutant's bug, which derives a snapshot's revision from the newest surviving change.
       // The edit lets compaction drop the latest delete. Normal compaction always keeps the latest change, which hides
       // the bug.
-      inStore(
+      inStateMachine(
         'history/compaction',
         'versions.modRevision(head) < compactRevision',
         'versions.modRevision(head) <= compactRevision',
       ),
-      inStore(
+      inStateMachine(
         'snapshot/loader',
         'const { key, modRevision, isNewest, isDelete, lease, order } = item;',
         'const { key, modRevision, isNewest, isDelete, lease, order } = item;\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
-      inStore(
+      inStateMachine(
         'snapshot/loader',
         '#store(key, modRevision, source, start, end) {',
         '#store(key, modRevision, source, start, end) {\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
-      inStore('snapshot/loader', '...this.#sink.state });', '...this.#sink.state, revision: this.#sink.seen ?? 1 });'),
+      inStateMachine(
+        'snapshot/loader',
+        '...this.#sink.state });',
+        '...this.#sink.state, revision: this.#sink.seen ?? 1 });',
+      ),
     ],
-    test: storeTest('store.property.slow'),
+    test: stateMachineTest('store.property.slow'),
   },
   {
     bug: 'B76',
@@ -139,13 +145,13 @@ export const requests: readonly Mutant[] = [
     planted: 'store: compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'history/compaction',
         'versions.modRevision(head) < compactRevision',
         'versions.modRevision(head) <= compactRevision',
       ),
     ],
-    test: storeTest('store.property.slow'),
+    test: stateMachineTest('store.property.slow'),
   },
   {
     bug: 'B77',
@@ -154,13 +160,13 @@ export const requests: readonly Mutant[] = [
       'store: whether a read inside a transaction can be answered is found out when its turn comes, after writes',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'write/writer',
         'return checkRevision(operation.revision, this.#revision, this.#compactRevision);',
         'return undefined;',
       ),
     ],
-    test: storeTest('store.property.slow'),
+    test: stateMachineTest('store.property.slow'),
   },
   {
     bug: 'B81',
@@ -168,20 +174,20 @@ export const requests: readonly Mutant[] = [
     planted: 'store: a read inside a transaction may name the revision that the transaction makes',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'write/writer',
         'return checkRevision(operation.revision, this.#revision, this.#compactRevision);',
         'return checkRevision(operation.revision, this.#revision + 1, this.#compactRevision);',
       ),
     ],
-    test: storeTest('store.property.slow'),
+    test: stateMachineTest('store.property.slow'),
   },
   {
     bug: 'own',
     name: 'proposal-waits-for-its-index',
     planted: "requests: a deposed leader's proposal waits until other writes fill its log index",
     kind: 'liveness',
-    edits: [inCore('requests/requests', 'this.#appliedTerm = term;', '')],
+    edits: [inReplica('requests/requests', 'this.#appliedTerm = term;', '')],
     test: 'packages/simulator/dist/test/liveness-run.slow.test.js',
     outOfReach: 'new requests fill the log in these runs; runs that send nothing new are in that test',
   },

@@ -1,5 +1,5 @@
 /** Mutants that break how members take, send, install and restart from snapshots. */
-import { coreTest, inCore, inRaft, inWal, type Mutant, raftTest, walTest } from './mutant.js';
+import { inRaft, inReplica, inWal, type Mutant, raftTest, replicaTest, walTest } from './mutant.js';
 
 const RESET_CHECK = 'assert(snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),';
 
@@ -36,7 +36,7 @@ export const snapshots: readonly Mutant[] = [
         'if (snapshot.index > log.commit && log.matches(snapshot.index, snapshot.term)) {',
       ),
       inRaft('log/log', RESET_CHECK, 'assert(snapshot.index > 0,'),
-      inCore(
+      inReplica(
         'snapshots/snapshots',
         'if (begin.metadata.index > this.#deps.raft.commit) {',
         'if (begin.metadata.index > 0) {',
@@ -106,13 +106,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: a snapshot that was being taken when a newer one was installed is finished, and takes its place',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'snapshots/snapshots',
         'this.#arrived = undefined;\n        this.#taker.abort();',
         'this.#arrived = undefined;',
       ),
     ],
-    test: coreTest('snapshots/snapshot-due.slow'),
+    test: replicaTest('snapshots/snapshot-due.slow'),
   },
   {
     bug: 'B41',
@@ -120,7 +120,7 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: the log is released up to what is applied, not up to the snapshot',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'snapshots/snapshots',
         'this.#deps.wal.release(snapshot.index, this.#logRemoveFailure);',
         'this.#deps.wal.release(this.#deps.state().appliedIndex, this.#logRemoveFailure);',
@@ -141,7 +141,7 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: a loaded snapshot is taken for that of one entry before, which is applied again',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'boot/recovery',
         'return loader.finish(step.value);',
         'return loader.finish({ ...step.value, index: step.value.index - 1 });',
@@ -154,13 +154,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot receiver: chunks are taken in whatever order they come',
     kind: 'crash',
     edits: [
-      inCore(
+      inReplica(
         'snapshots/snapshot-receiver',
         'if (chunk.offset !== transfer.receivedBytes) {',
         'if (chunk.offset < 0) {',
       ),
     ],
-    test: coreTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'B54',
@@ -223,12 +223,12 @@ export const snapshots: readonly Mutant[] = [
       'replica: messages leave after the entries of the same turn are applied, so a snapshot is newer than it says',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'replica',
         'this.#outbox.sendReady(ready, this.#nowTick);',
         'if (ready.snapshot !== undefined) this.#outbox.sendReady(ready, this.#nowTick);',
       ),
-      inCore(
+      inReplica(
         'replica',
         'this.#applier.apply(this.#state, ready.committedEntries);',
         `this.#applier.apply(this.#state, ready.committedEntries);
@@ -244,18 +244,18 @@ export const snapshots: readonly Mutant[] = [
       'snapshots: a member that restarts numbers its transfers from 1 again, and receivers keep those of earlier terms, so that chunks of two of them mix',
     kind: 'crash',
     edits: [
-      inCore(
+      inReplica(
         'snapshots/snapshots',
         "firstTransferId: 1 + deps.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),",
         'firstTransferId: 1,',
       ),
-      inCore(
+      inReplica(
         'snapshots/snapshot-receiver',
         'const isRefused = commit >= begin.metadata.index || term > begin.term;',
         'const isRefused = commit >= begin.metadata.index;',
       ),
     ],
-    test: coreTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -263,14 +263,14 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot sender: a transfer that waits for its own limit of bytes takes its receiver for silent',
     kind: 'liveness',
     edits: [
-      inCore(
+      inReplica(
         'snapshots/snapshot-sender',
         'transfer.lastSentTick < resendTicks',
         'transfer.lastSentTick < resendTicks || this.#budgetBytes <= 0',
       ),
     ],
     outOfReach: 'responses to heartbeats keep the transfer alive too',
-    test: coreTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -279,7 +279,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
-      inCore('compaction/log-window', 'Math.min(floorIndex, ', 'Math.min('),
+      inReplica('compaction/log-window', 'Math.min(floorIndex, ', 'Math.min('),
     ],
     test: raftTest('transcripts'),
   },

@@ -1,5 +1,14 @@
 /** Mutants that break leases, watches, locks and the bounds of counters. */
-import { coreTest, inApi, inCore, inServer, inStore, type Mutant, serverTest, storeTest } from './mutant.js';
+import {
+  inApi,
+  inReplica,
+  inServer,
+  inStateMachine,
+  type Mutant,
+  replicaTest,
+  serverTest,
+  stateMachineTest,
+} from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [
   {
@@ -7,15 +16,15 @@ export const stateMachine: readonly Mutant[] = [
     name: 'bound-ignored',
     planted: 'store: an increment passes its bound',
     kind: 'safety',
-    edits: [inStore('write/writer', '!isWithin(bounds, updated)', 'false')],
+    edits: [inStateMachine('write/writer', '!isWithin(bounds, updated)', 'false')],
   },
   {
     bug: 'own',
     name: 'refused-bound-keeps-writes',
     planted: 'store: the writes before a refused increment stay',
     kind: 'safety',
-    edits: [inStore('write/writer', 'this.#mayFail ||= operation.update?.bounds !== undefined;', '')],
-    test: storeTest('write/bounds'),
+    edits: [inStateMachine('write/writer', 'this.#mayFail ||= operation.update?.bounds !== undefined;', '')],
+    test: stateMachineTest('write/bounds'),
     outOfReach: "the simulator's writes have limits, for which the store keeps an undo log anyway",
   },
   {
@@ -31,8 +40,8 @@ export const stateMachine: readonly Mutant[] = [
     name: 'lease-ends-by-name',
     planted: 'store: a lease that is named as due ends, though it was renewed before that was decided',
     kind: 'safety',
-    edits: [inStore('write/control', 'if (info.deadlineMs <= this.#timeOf(info))', 'if (true)')],
-    test: storeTest('keyspace/lease'),
+    edits: [inStateMachine('write/control', 'if (info.deadlineMs <= this.#timeOf(info))', 'if (true)')],
+    test: stateMachineTest('keyspace/lease'),
   },
   {
     bug: 'B71',
@@ -40,9 +49,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'lessor: a leader that stood still ends leases before it has heard the renewals that wait at its door',
     kind: 'safety',
     edits: [
-      inCore('time/lease-expiry', 'nowMs - this.#lastTickMs > PAUSE_HEARTBEATS * heartbeatTicks * tickMs', 'nowMs < 0'),
+      inReplica(
+        'time/lease-expiry',
+        'nowMs - this.#lastTickMs > PAUSE_HEARTBEATS * heartbeatTicks * tickMs',
+        'nowMs < 0',
+      ),
     ],
-    test: coreTest('time/lease-expiry'),
+    test: replicaTest('time/lease-expiry'),
   },
   {
     bug: 'B72',
@@ -50,13 +63,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a watcher claims to have seen everything that was published, also while it is behind',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'watch/watcher-set',
         'return Math.min(this.position - 1, this.#deps.publishedRevision());',
         'return this.#deps.publishedRevision();',
       ),
     ],
-    test: storeTest('watch/hub.property.slow'),
+    test: stateMachineTest('watch/hub.property.slow'),
   },
   {
     bug: 'B73',
@@ -64,7 +77,7 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: when a snapshot has replaced the store, all watchers begin again',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'watch/hub',
         'set.isSynced = false;',
         `set.isSynced = false;
@@ -73,7 +86,7 @@ export const stateMachine: readonly Mutant[] = [
                 watcher.next = set.position;`,
       ),
     ],
-    test: storeTest('watch/hub.property.slow'),
+    test: stateMachineTest('watch/hub.property.slow'),
   },
   {
     bug: 'B74',
@@ -81,13 +94,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a watcher that wanted no more for a while goes on with the present',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'watch/hub',
         'if (this.#paused.delete(watcher)) {\n            this.#assignToSet(watcher);',
         'if (this.#paused.delete(watcher)) {\n            watcher.next = this.#publishedRevision + 1;\n            this.#assignToSet(watcher);',
       ),
     ],
-    test: storeTest('watch/hub.property.slow'),
+    test: stateMachineTest('watch/hub.property.slow'),
   },
   {
     bug: 'B79',
@@ -95,13 +108,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: the events with which a watcher says that it wants no more come again',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'watch/hub',
         'if (!wantsMore)\n',
         'if (!wantsMore) watcher.next = events[0].keyValue.modRevision;\n        if (!wantsMore)\n',
       ),
     ],
-    test: storeTest('watch/hub.property.slow'),
+    test: stateMachineTest('watch/hub.property.slow'),
   },
   {
     bug: 'B80',
@@ -109,13 +122,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a start beyond what the member has is taken for the present',
     kind: 'safety',
     edits: [
-      inStore(
+      inStateMachine(
         'watch/hub',
         ': startRevision;\n',
         ': Math.min(startRevision, Math.max(store.revision, this.#publishedRevision) + 1);\n',
       ),
     ],
-    test: storeTest('watch/hub.property.slow'),
+    test: stateMachineTest('watch/hub.property.slow'),
   },
   {
     bug: 'B82',
@@ -140,7 +153,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'time-lags-by-each-stamp',
     planted: 'cluster time: a leader sets its time back to each stamp of its own when that is applied',
     kind: 'liveness',
-    edits: [inCore('time/cluster-time', 'if (isOwn)\n            return;\n', '')],
-    test: coreTest('time/cluster-time'),
+    edits: [inReplica('time/cluster-time', 'if (isOwn)\n            return;\n', '')],
+    test: replicaTest('time/cluster-time'),
   },
 ];

@@ -1,11 +1,11 @@
 /** Mutants that break the on-disk log or member startup. */
-import { coreTest, inCore, inIo, inRaft, inWal, ioTest, type Mutant, raftTest, walTest } from './mutant.js';
+import { inIo, inRaft, inReplica, inWal, ioTest, type Mutant, raftTest, replicaTest, walTest } from './mutant.js';
 
 /** The simulator cannot detect bugs in directory locking, because each simulated member has its own disk. */
 const LOCKS = 'who uses a directory is known to the operating system alone';
 
 /** Turns off the comparison of histories [M9], which would keep the two clusters apart and so hide the defect. */
-const WITHOUT_HISTORY_CHECK = inCore('wire-driver', 'history: () => driver().replica.directoryIds,', '');
+const WITHOUT_HISTORY_CHECK = inReplica('wire-driver', 'history: () => driver().replica.directoryIds,', '');
 
 export const storage: readonly Mutant[] = [
   {
@@ -63,7 +63,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'membership: who asks to join under a known name gets the id of the member that had it, whatever its directory',
     kind: 'safety',
-    edits: [inCore('members/membership', 'return present.instance === request.instance;', 'return true;')],
+    edits: [inReplica('members/membership', 'return present.instance === request.instance;', 'return true;')],
   },
   {
     bug: 'B35',
@@ -72,23 +72,23 @@ export const storage: readonly Mutant[] = [
       'bootstrap: a member that has lost its directory bootstraps itself once more under the id of the list, though the others know that it was started',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'boot/static-bootstrap',
         'if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted))',
         'if (true)',
       ),
-      inCore(
+      inReplica(
         'requests/address-publisher',
         'else if (!isPublished || known.instance !== instance)',
         'else if (!isPublished || known.instance === "")',
       ),
-      inCore(
+      inReplica(
         'stop-conditions',
         "return taken === '' || taken === directoryOfGivenId ?",
         'return taken !== undefined ?',
       ),
     ],
-    test: coreTest('boot/static-bootstrap'),
+    test: replicaTest('boot/static-bootstrap'),
   },
   {
     bug: 'B35',
@@ -96,8 +96,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'bootstrap: whoever answers a member with an empty directory goes by what it has applied, and not by what stands in its log',
     kind: 'safety',
-    edits: [inCore('members/peer-view', 'return found;', 'return [];'), WITHOUT_HISTORY_CHECK],
-    test: coreTest('members/peer-view'),
+    edits: [inReplica('members/peer-view', 'return found;', 'return [];'), WITHOUT_HISTORY_CHECK],
+    test: replicaTest('members/peer-view'),
   },
   {
     bug: 'B35',
@@ -106,14 +106,14 @@ export const storage: readonly Mutant[] = [
       'replica: whoever has bootstrapped a cluster alone, and again with an empty directory, follows those added since',
     kind: 'safety',
     edits: [
-      inCore(
+      inReplica(
         'replica',
         'if (this.#halted || isUnknownPeer(from, this.#options.memberId, this.#state))',
         'if (this.#halted)',
       ),
       WITHOUT_HISTORY_CHECK,
     ],
-    test: coreTest('stop-conditions'),
+    test: replicaTest('stop-conditions'),
   },
   {
     bug: 'B35',
@@ -122,10 +122,10 @@ export const storage: readonly Mutant[] = [
       'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
     edits: [
-      inCore('stop-conditions', 'if (!isUnknownPeer(id, self, state))', 'if (id !== self)'),
+      inReplica('stop-conditions', 'if (!isUnknownPeer(id, self, state))', 'if (id !== self)'),
       WITHOUT_HISTORY_CHECK,
     ],
-    test: coreTest('stop-conditions'),
+    test: replicaTest('stop-conditions'),
   },
   {
     bug: 'B35',
@@ -188,7 +188,7 @@ export const storage: readonly Mutant[] = [
       inWal('log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
       // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To
       // expose the bug, this second edit makes the member append commit indexes without syncing them.
-      inCore(
+      inReplica(
         'persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',
         `const { hardState } = ready;

@@ -2,7 +2,7 @@
  * @quorate/simulator: deterministic, seeded simulation of a cluster or your own state machine, with virtual time and
  * fault injection.
  */
-export type { ReplicaLimits } from '@quorate/core';
+export type { ReplicaLimits } from '@quorate/replica';
 export {
   checkRevisions,
   describeOperation,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Archive } from '@quorate/backup';
-import { containsCommand } from '@quorate/core';
+import { containsCommand } from '@quorate/replica';
 import { backupScenarioOf, runBackups } from '../src/backups/run.js';
 import type { RunResult } from '../src/swarm/run.js';
 

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
+import { type Command, encodeCommand, putOf, type Store } from '@quorate/state-machine';
 import type { AsyncWorkload } from '../src/swarm/clients/async-workload.js';
 import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
 import type { SimulatedMember } from '../src/world/member.js';

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import { putOf, rangeOf, Store } from '@quorate/store';
+import { putOf, rangeOf, Store } from '@quorate/state-machine';
 import { PastReads } from '../src/checks/past-reads.js';
 import { ValueGenerator } from '../src/checks/values.js';
 import { operation } from './support.js';

@@ -6,8 +6,8 @@
  * layout matches etcd's `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  *
  * The write that joins the queue also counts the keys ahead, so a free lock needs no other request. A waiter asks its
- * member to report when the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that:
- * there a waiter reads the entries just ahead, and reads again when one of them is deleted.
+ * member to report when the waiter becomes a holder (watch/wait-queues.ts in @quorate/state-machine). etcd cannot do
+ * that: there a waiter reads the entries just ahead, and reads again when one of them is deleted.
  */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';

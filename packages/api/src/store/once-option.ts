@@ -19,7 +19,7 @@ export interface OnceOptions {
 }
 
 const KEEP_MS_DEFAULT = 600_000;
-/** The leader's limit for a marker's lease (once-limits.ts in @quorate/core) must cover this time. */
+/** The leader's limit for a marker's lease (once-limits.ts in @quorate/replica) must cover this time. */
 const KEEP_MS_MAX = 30 * 86_400_000;
 
 const ONCE_CHECKS: OptionChecks<OnceOptions> = {

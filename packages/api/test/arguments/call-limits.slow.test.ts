@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { STORES } from '../stores.js';
 
 for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {

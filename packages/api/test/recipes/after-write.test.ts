@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store, StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 const away = (): Promise<never> => Promise.reject(new StoreError('unavailable', 'rejected', 'no endpoint'));
 

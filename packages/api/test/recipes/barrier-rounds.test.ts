@@ -1,7 +1,7 @@
 /** Tests how a process returns to a barrier that it has not released. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 test('a process that has lost its arrival passes again while the others are still there', async () => {
   await using store = testStore();

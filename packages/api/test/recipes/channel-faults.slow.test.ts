@@ -1,7 +1,7 @@
 /** Checks the promise of channels under the test store's delays, losses, pauses, crashes and compactions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 async function run(seed: number) {
   const store = testStore({ seed });

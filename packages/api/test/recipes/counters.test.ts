@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Backend, op, type Store, type StoreError, Writes, when } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { pause } from '../../src/common/clock.js';
 import { StoreError as Refusal } from '../../src/common/errors.js';
 import { BasicStore } from '../../src/store/basic-store.js';

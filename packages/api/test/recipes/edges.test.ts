@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 /** Advances the clock, and returns `resolved`, `pending` or the code of the call's error. */
 async function after(store: TestStore, delayMs: number, call: Promise<unknown>): Promise<string> {

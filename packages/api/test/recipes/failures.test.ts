@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, type JobHandler, op, type WorkOptions } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 const HOOKS: Readonly<Record<string, () => unknown>> = {
   throws: () => assert.fail('the pager is down'),

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { compileFunction } from 'node:vm';
 import { type Job, JobError, type StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 test("the guide's handler reruns a job after a crash, but not after an error", async () => {
   const page = readFileSync(new URL('../../../../../docs/guide/redis.md', import.meta.url), 'utf8');

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { compileFunction } from 'node:vm';
 import { op, type Store } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { transformSync } from 'rolldown/utils';
 import { z } from 'zod';
 

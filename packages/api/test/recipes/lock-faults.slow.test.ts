@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { Store, StoreError } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { openClients } from '../stores.js';
 

@@ -1,7 +1,7 @@
 /** Tests what a long advance() of a test store costs, in event loop iterations, and that leases still end on time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 const DAY_MS = 86_400_000;
 

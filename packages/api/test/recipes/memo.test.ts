@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
 import { BasicStore } from '../../src/store/basic-store.js';
 import { bytesOfMemo } from '../memo-contract.js';

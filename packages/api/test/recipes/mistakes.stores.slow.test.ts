@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TestStore } from '@quorate/replica/test-store';
+import type { TestStore } from '@quorate/member/test-store';
 import { type Opened, STORES } from '../stores.js';
 
 for (const kind of STORES) {

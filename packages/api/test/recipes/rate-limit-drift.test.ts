@@ -1,7 +1,7 @@
 /** Tests which changes of a rate limit's `perMs` or `resetAt` are refused, and which are not. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const startDate = new Date('2030-01-01T09:02:03.500Z');

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
-import type { MemberDoor } from '@quorate/replica';
+import type { MemberDoor } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { Link } from '@quorate/testkit/servers/link';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ScheduleOptions } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 const DAILY = '0 3 * * *';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Run, type ScheduleOptions, StoreError } from '@quorate/api';
-import { TestProcess } from '@quorate/replica/serving';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { TestProcess } from '@quorate/member/serving';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { pause } from '../../src/common/clock.js';
 import { openMember, STORES } from '../stores.js';

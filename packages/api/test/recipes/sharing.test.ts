@@ -1,7 +1,7 @@
 /** Tests that many callers at one store share their requests, and that a cache's current() reads no keys. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { BasicStore } from '../../src/store/basic-store.js';
 
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>

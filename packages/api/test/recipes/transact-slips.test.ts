@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { op, type Tx, type Value } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 type Work = (tx: Tx, store: TestStore, sum: Value<number, number, never>) => Promise<unknown>;
 

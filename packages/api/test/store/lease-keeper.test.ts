@@ -4,7 +4,7 @@ import os from 'node:os';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type GrantedLease, LeaseKeeper } from '@quorate/api';
-import { type MovableClock, testStore } from '@quorate/replica/test-store';
+import { type MovableClock, testStore } from '@quorate/member/test-store';
 
 const TTL_SECONDS = 30;
 const grant = (ttlSeconds: number) => Promise.resolve({ id: 1n, ttlSeconds });

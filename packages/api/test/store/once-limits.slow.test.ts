@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { StoreError } from '../../src/common/errors.js';
 import { OnceMarkers } from '../../src/store/once-markers.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type OnceOptions, op, type Store, when } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { digestOfInput } from '../../src/store/once-option.js';
 
 const DAY_MS = 86_400_000;

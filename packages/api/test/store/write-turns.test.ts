@@ -1,7 +1,7 @@
 /** Concurrent updates with `once` compare and swap their key, and must not defeat each other. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { systemClock } from '../../src/common/clock.js';
 import { StoreError } from '../../src/common/errors.js';
 import { BasicStore } from '../../src/store/basic-store.js';

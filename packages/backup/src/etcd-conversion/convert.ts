@@ -3,9 +3,9 @@
  * order.
  */
 
-import { StateMachine } from '@quorate/core';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '@quorate/io/node';
+import { StateMachine } from '@quorate/replica';
 import { SnapshotUnframer } from '@quorate/wal';
 import { conversionWarnings, etcdDatabaseOf } from './to-etcd.js';
 

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { COMMAND_BYTES_MAX } from '@quorate/core';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
 import { LOG_ADVICE, requireApplied } from '@quorate/etcd-files/etcd-log';
 import { FileWindow } from '@quorate/etcd-files/file-window';
 import { DIGEST_BYTES, hasDigestSize, withDigestTrailer } from '@quorate/etcd-files/seal';
 import { BCRYPT_COSTS } from '@quorate/io/passwords';
+import { COMMAND_BYTES_MAX } from '@quorate/replica';
 import type { SnapshotHeader } from '@quorate/wal';
 import { EtcdDatabase } from './from-etcd.js';
 

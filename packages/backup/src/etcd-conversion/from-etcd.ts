@@ -3,7 +3,6 @@
  * backup.
  */
 import { createHash } from 'node:crypto';
-import { COMMAND_BYTES_MAX, encodeHead, MemberList, StateStream } from '@quorate/core';
 import { AppendixReader } from '@quorate/etcd-files/appendix';
 import { readAuth } from '@quorate/etcd-files/auth-rows';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
@@ -16,7 +15,14 @@ import { decodeRevision } from '@quorate/etcd-files/key-rows';
 import { nodePlatform } from '@quorate/io/node';
 import { BCRYPT_COSTS, LOCKED_HASH } from '@quorate/io/passwords';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter, StoreCodecError } from '@quorate/store';
+import { COMMAND_BYTES_MAX, encodeHead, MemberList, StateStream } from '@quorate/replica';
+import {
+  LEASE_TTL_SECONDS_MAX,
+  StateReader,
+  type StateSink,
+  StateWriter,
+  StoreCodecError,
+} from '@quorate/state-machine';
 import { SnapshotFramer, type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/wal';
 
 /** Number of rows that are read between two pauses. */

@@ -1,6 +1,5 @@
 /** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
 
-import { type FrozenState, framedState } from '@quorate/core';
 import { writeAppendix } from '@quorate/etcd-files/appendix';
 import { authBuckets, coversKeys } from '@quorate/etcd-files/auth-rows';
 import { type OutputBucket, type OutputRow, PAUSE, rowOf, writeBolt } from '@quorate/etcd-files/bolt-writer';
@@ -8,8 +7,9 @@ import { encodeFields } from '@quorate/etcd-files/fields';
 import { encodeRevision, keyRowsOf } from '@quorate/etcd-files/key-rows';
 import { nodePlatform } from '@quorate/io/node';
 import { LOCKED_HASH } from '@quorate/io/passwords';
-import type { FrozenStore } from '@quorate/store';
-import { sortRowIndexes } from '@quorate/store/snapshot/version-order';
+import { type FrozenState, framedState } from '@quorate/replica';
+import type { FrozenStore } from '@quorate/state-machine';
+import { sortRowIndexes } from '@quorate/state-machine/snapshot/version-order';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 
 /** Number of leases that are handled between two pauses. */

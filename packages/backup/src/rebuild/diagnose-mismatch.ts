@@ -4,7 +4,7 @@
  * checks, whose results are in the log, show which side is right.
  */
 
-import type { CheckRecord } from '@quorate/core';
+import type { CheckRecord } from '@quorate/replica';
 import { ArchiveError, type ArchiveErrorDetails } from '../common/errors.js';
 import type { StoredManifest } from '../format/archive.js';
 

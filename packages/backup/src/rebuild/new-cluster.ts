@@ -1,13 +1,13 @@
 /**
  * Turns a rebuilt state into the first state of a new cluster. The members are replaced later
- * (core/src/state/restore.ts).
+ * (replica/src/state/restore.ts).
  */
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
-import { MemberList } from '@quorate/core';
 import type { TraceEvents } from '@quorate/io';
-import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
+import { MemberList } from '@quorate/replica';
+import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/state-machine';
 import { ArchiveError } from '../common/errors.js';
 import { restoredRevision } from '../common/options.js';
 import type { RebuildResult } from './rebuild.js';

@@ -3,9 +3,9 @@
  * warns of that.
  */
 
-import { containsCommand } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
-import { tryDecodeCommand } from '@quorate/store';
+import { containsCommand } from '@quorate/replica';
+import { tryDecodeCommand } from '@quorate/state-machine';
 import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
 import type { RestoreReader } from '../read/restore-reader.js';

@@ -4,9 +4,9 @@
 
 import { createHash } from 'node:crypto';
 import { messageOf } from '@quorate/api/common';
-import { StateMachine, StateStream } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
-import { StateReader, type StateSink } from '@quorate/store';
+import { StateMachine, StateStream } from '@quorate/replica';
+import { StateReader, type StateSink } from '@quorate/state-machine';
 import { VERSIONS } from '@quorate/transport/wire';
 import { type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
 import { ArchiveError } from '../common/errors.js';

@@ -6,10 +6,16 @@
  * therefore does not depend on this machine's clock, settings or speed.
  */
 import { setImmediate } from 'node:timers/promises';
-import { type CheckRecord, containsCommand, decodeCheckResult, ReplaySweeper, type StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
-import { tryDecodeCommand } from '@quorate/store';
+import {
+  type CheckRecord,
+  containsCommand,
+  decodeCheckResult,
+  ReplaySweeper,
+  type StateMachine,
+} from '@quorate/replica';
+import { tryDecodeCommand } from '@quorate/state-machine';
 import { ArchiveError } from '../common/errors.js';
 import { describeMoment, type Moment } from '../common/moment.js';
 import type { BackupStatus } from '../common/options.js';

@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
-import type { CheckRecord, StateMachine } from '@quorate/core';
+import type { CheckRecord, StateMachine } from '@quorate/replica';
 import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';

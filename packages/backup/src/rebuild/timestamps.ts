@@ -6,7 +6,7 @@
  * that it has in the store's history.
  */
 
-import { decodeDateEntry } from '@quorate/core';
+import { decodeDateEntry } from '@quorate/replica';
 import type { LogEntry } from '../format/log-file.js';
 
 const SECOND_MS = 1_000;

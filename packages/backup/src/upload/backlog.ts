@@ -5,8 +5,8 @@
  * The backlog polls the state a few times a second, so it adds no cost to each write.
  */
 
-import type { Replica } from '@quorate/core';
 import type { Clock, WallClock } from '@quorate/io';
+import type { Replica } from '@quorate/replica';
 import type { Moment } from '../common/moment.js';
 import type { UploadLimits } from './limits.js';
 

@@ -1,8 +1,8 @@
 /** The dependencies and state that the uploader's jobs share. */
 
-import type { CheckRecord, Replica } from '@quorate/core';
 import type { Clock, EventLoop, Network, Platform, Tracer, WallClock } from '@quorate/io';
 import type { Entry, MemberId } from '@quorate/raft';
+import type { CheckRecord, Replica } from '@quorate/replica';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';

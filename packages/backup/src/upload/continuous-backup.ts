@@ -6,10 +6,10 @@
  * All of this runs beside the replica's main loop, on timers and promises. The main loop never waits for it.
  */
 
-import type { Driver } from '@quorate/core';
 import type { Timer } from '@quorate/io';
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
-import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
+import type { Driver } from '@quorate/replica';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/state-machine/model/features';
 import { encodeReportFrame } from '@quorate/transport/wire';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import type { BackupStatus } from '../common/options.js';

@@ -3,8 +3,8 @@
  * the directory, or another S3 server. Uploads succeed there too, but the operator would look for them in vain.
  */
 
-import { encodePublication } from '@quorate/core';
-import { SINCE } from '@quorate/store/model/features';
+import { encodePublication } from '@quorate/replica';
+import { SINCE } from '@quorate/state-machine/model/features';
 import { catchArchiveError } from '../common/errors.js';
 import type { Timeline } from '../read/catalog.js';
 import { isFinished, listFullBackups } from '../read/full-backups.js';

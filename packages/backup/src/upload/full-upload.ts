@@ -6,7 +6,7 @@
  * the log from one full backup to the next and compares hashes, so a full backup must be the exact state.
  */
 import { createHash } from 'node:crypto';
-import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/core';
+import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/replica';
 import { SnapshotFramer } from '@quorate/wal';
 import type { Moment } from '../common/moment.js';
 import type { FullBackupRef } from '../format/names.js';

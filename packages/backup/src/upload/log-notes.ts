@@ -3,7 +3,7 @@
  * wrong.
  */
 
-import { CLOCK_AHEAD_MS_MAX } from '@quorate/core';
+import { CLOCK_AHEAD_MS_MAX } from '@quorate/replica';
 import type { Archive } from '../format/archive.js';
 import {
   type ClockSkewNote,

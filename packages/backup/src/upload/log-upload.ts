@@ -3,8 +3,8 @@
  * file.
  */
 
-import type { Replica } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
+import type { Replica } from '@quorate/replica';
 import type { Moment } from '../common/moment.js';
 import { LOG_ENTRIES_MAX, type LogLink } from '../format/log-file.js';
 import type { LeaderContext } from './context.js';

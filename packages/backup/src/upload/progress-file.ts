@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { isInteger, isText, type JsonShape, parseWithShape } from '@quorate/core';
+import { isInteger, isText, type JsonShape, parseWithShape } from '@quorate/replica';
 import { BACKUP_PROGRESS_FILE } from '../common/options.js';
 import type { UploadPosition } from '../read/ownership.js';
 

@@ -3,7 +3,7 @@
  * JSON.
  */
 
-import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '@quorate/core';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '@quorate/replica';
 import type { BackupStatus } from '../common/options.js';
 import type { UploadPosition } from '../read/ownership.js';
 

@@ -3,8 +3,8 @@
  * backups.
  */
 
-import { type CheckRecord, decodeCheckResult } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
+import { type CheckRecord, decodeCheckResult } from '@quorate/replica';
 import { readSnapshotHeader, snapshotHeaderBytes } from '@quorate/wal';
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import { partName } from '../format/names.js';

@@ -12,8 +12,8 @@
  *   server. The leader goes on from there, and warns until it restarts.
  */
 
-import { decodeDateEntry } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
+import { decodeDateEntry } from '@quorate/replica';
 import { ArchiveError } from '../common/errors.js';
 import { recordAutoBranch, recordUnprovenOrigin } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';

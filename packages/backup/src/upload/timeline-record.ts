@@ -2,7 +2,7 @@
  * Gives the cluster a timeline, and the bucket that timeline's record: its parent, and the moment at which it began.
  */
 
-import { type Branch, encodePublication } from '@quorate/core';
+import { type Branch, encodePublication } from '@quorate/replica';
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import { REVISION_GAP } from '../common/options.js';
 import type { Archive } from '../format/archive.js';

@@ -2,7 +2,7 @@
  * A program that writes many leases of keys in etcd's format, so that its heap can be capped. It prints the number of
  * bytes.
  */
-import { keyTtlLease } from '@quorate/store/keyspace/leases';
+import { keyTtlLease } from '@quorate/state-machine/keyspace/leases';
 import { conversionWarnings, etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { IDS, sampleState } from './samples.js';
 

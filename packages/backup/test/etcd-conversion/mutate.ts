@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { EtcdFileError, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
-import { inspectSnapshot, StoreError } from '@quorate/replica';
+import { inspectSnapshot, StoreError } from '@quorate/member';
 import { openEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
 import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';

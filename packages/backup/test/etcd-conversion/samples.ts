@@ -1,11 +1,11 @@
 /** Seeded stores, and their files in etcd's format. */
 
-import { MemberList, StateMachine } from '@quorate/core';
 import { META } from '@quorate/etcd-files/bolt-format';
 import { nodePlatform } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { Store } from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
+import { MemberList, StateMachine } from '@quorate/replica';
+import { Store } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
 import { apply, del, put, txn } from '@quorate/testkit/common/store';
 import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
-import { inspectSnapshot } from '@quorate/replica';
+import { inspectSnapshot } from '@quorate/member';
 import { plainDatabaseOf, sampleState } from './samples.js';
 
 it('an etcd file is rejected if its SHA-256 does not match or it is truncated', async () => {

@@ -1,7 +1,7 @@
 /** Tests which fulls a rehearsal marks, by the checks that it has replayed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CheckRecord, CheckResult } from '@quorate/core';
+import type { CheckRecord, CheckResult } from '@quorate/replica';
 import { diagnoseMismatch, type NamedManifest } from '../../src/rebuild/diagnose-mismatch.js';
 
 const memberOf = async ({ index }: NamedManifest): Promise<number> => (index < 30 ? 1 : 2);

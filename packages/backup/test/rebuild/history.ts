@@ -1,8 +1,8 @@
 /** Writes a continuous backup of made-up commands, with fixed dates and without a running member. */
 import { createHash } from 'node:crypto';
-import { bootstrapBatch, encodeCheckResult, encodeVersionEntry, StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
-import { type Command, encodeCommand } from '@quorate/store';
+import { bootstrapBatch, encodeCheckResult, encodeVersionEntry, StateMachine } from '@quorate/replica';
+import { type Command, encodeCommand } from '@quorate/state-machine';
 import { VERSIONS } from '@quorate/transport/wire';
 import { SnapshotFramer } from '@quorate/wal';
 import { MemoryBucket } from '../../src/bucket/memory-bucket.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { type MemberStore, type OpenOptions, open } from '@quorate/member';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { Link } from '@quorate/testkit/servers/link';

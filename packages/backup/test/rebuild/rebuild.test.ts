@@ -1,7 +1,7 @@
 /** Tests the way from a bucket to a state: rebuilding a moment, making it a new cluster's, and rehearsing a restore. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Command, rangeOf } from '@quorate/store';
+import { type Command, rangeOf } from '@quorate/state-machine';
 import type { MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { REVISION_GAP } from '../../src/common/options.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { type OpenOptions, open, restore } from '@quorate/replica';
+import { type OpenOptions, open, restore } from '@quorate/member';
 import { freePorts } from '@quorate/testkit';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 

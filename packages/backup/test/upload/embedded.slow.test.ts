@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { type MemberStore, open, restore } from '@quorate/replica';
+import { type MemberStore, open, restore } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import type { BackupOptions } from '../../src/common/options.js';
 import { openArchive } from '../../src/open.js';

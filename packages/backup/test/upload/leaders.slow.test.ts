@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import type { VirtualMember } from '@quorate/core/virtual-cluster';
 import { nodePlatform } from '@quorate/io/node';
-import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
+import type { VirtualMember } from '@quorate/replica/virtual-cluster';
+import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/state-machine';
 import { type Interceptor, MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { BackupKey } from '../../src/format/keys.js';

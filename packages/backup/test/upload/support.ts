@@ -1,10 +1,10 @@
 /** A virtual cluster whose members upload to a bucket in memory, and a reader of that bucket. */
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
-import { type ReplicaOptions, StateMachine } from '@quorate/core';
-import { VirtualCluster, type VirtualMember } from '@quorate/core/virtual-cluster';
 import { nodePlatform } from '@quorate/io/node';
 import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
+import { type ReplicaOptions, StateMachine } from '@quorate/replica';
+import { VirtualCluster, type VirtualMember } from '@quorate/replica/virtual-cluster';
 import { VERSIONS } from '@quorate/transport/wire';
 import { SnapshotUnframer } from '@quorate/wal';
 import { MemoryBucket } from '../../src/bucket/memory-bucket.js';

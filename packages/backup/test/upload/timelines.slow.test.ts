@@ -1,9 +1,9 @@
 /** Tests what a cluster does about other writers in its prefix, about other keys, and about child timelines. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemberList, removalContext } from '@quorate/core';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { putOf } from '@quorate/store';
+import { MemberList, removalContext } from '@quorate/replica';
+import { putOf } from '@quorate/state-machine';
 import { BucketError } from '../../src/common/errors.js';
 import { REVISION_GAP } from '../../src/common/options.js';
 import { Archive } from '../../src/format/archive.js';

@@ -14,8 +14,8 @@ import {
   rebuild,
   recordLatestRestore,
 } from '@quorate/backup';
-import { type RestoreOptions } from '@quorate/replica';
-import { checkRestore, isMemberError, restoreState } from '@quorate/replica/starting';
+import { type RestoreOptions } from '@quorate/member';
+import { checkRestore, isMemberError, restoreState } from '@quorate/member/starting';
 import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';

@@ -13,8 +13,8 @@ import {
   restore,
   type SnapshotSummary,
   StoreError,
-} from '@quorate/replica';
-import { restoreConverted } from '@quorate/replica/starting';
+} from '@quorate/member';
+import { restoreConverted } from '@quorate/member/starting';
 import { archiveProblemOf } from '@quorate/server/config';
 import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/wal';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';

@@ -8,8 +8,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { messageOf } from '@quorate/api/common';
-import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
-import { restoredToken, type StaticIds } from '@quorate/replica/starting';
+import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/member';
+import { restoredToken, type StaticIds } from '@quorate/member/starting';
 import { parseInitialCluster } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 

@@ -10,8 +10,8 @@ import { open, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
-import { inspectSnapshot, type SnapshotSummary } from '@quorate/replica';
-import { isMemberError, writeSnapshotFile } from '@quorate/replica/starting';
+import { inspectSnapshot, type SnapshotSummary } from '@quorate/member';
+import { isMemberError, writeSnapshotFile } from '@quorate/member/starting';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /**

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { SnapshotPiece } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
 import { isBolt } from '@quorate/etcd-files/bolt-format';
-import type { SnapshotSummary } from '@quorate/replica';
+import type { SnapshotSummary } from '@quorate/member';
 import { memberIdText, printable } from '@quorate/server/common';
 import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
 import { fetchStatus } from '../cluster/status.js';

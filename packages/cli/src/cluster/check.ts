@@ -1,5 +1,5 @@
 /** `quorate check`: compares the data of all members now. */
-import type { CheckStatus } from '@quorate/replica';
+import type { CheckStatus } from '@quorate/member';
 import { checkProblems, MEMBER_DIFFERS_PAGE, memberIdText, printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
 import { withProgress } from '../common/progress.js';

@@ -1,5 +1,5 @@
 /** `quorate member`, `transfer-leadership` and `auth rotate-key`: the commands of the routes under /cluster. */
-import type { JoinResult, MemberInfo } from '@quorate/replica';
+import type { JoinResult, MemberInfo } from '@quorate/member';
 import { memberIdText, printable } from '@quorate/server/common';
 import { settings } from '@quorate/server/config';
 import { CliFailure, EXIT, print, table } from '../common/io.js';

@@ -1,6 +1,6 @@
 /** Says what the backup of a surviving member lacks (docs/operating/emergencies/lost-majority.md). */
 import { pluralize } from '@quorate/common/plural';
-import type { SnapshotSummary } from '@quorate/replica';
+import type { SnapshotSummary } from '@quorate/member';
 import type { MemberLogEnd } from '@quorate/server/common';
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { BCRYPT_COSTS } from '@quorate/io/passwords';
-import type { OpenOptions } from '@quorate/replica';
+import type { OpenOptions } from '@quorate/member';
 import { printable } from '@quorate/server/common';
 import {
   boolean,

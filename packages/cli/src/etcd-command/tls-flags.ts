@@ -1,5 +1,5 @@
 /** etcd's flags for TLS. */
-import type { TlsOptions } from '@quorate/replica';
+import type { TlsOptions } from '@quorate/member';
 import type { AddressOffer, TlsPlan, Url } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 

@@ -4,7 +4,7 @@ import { messageOf } from '@quorate/api/common';
 import { TIMELINES_FOLDER } from '@quorate/backup';
 import { etcdDatabaseIn } from '@quorate/backup/etcd';
 import { isFileManagerFile } from '@quorate/io/node';
-import { readBackupState, readDirectoryState } from '@quorate/replica/starting';
+import { readBackupState, readDirectoryState } from '@quorate/member/starting';
 import { printable } from '@quorate/server/common';
 import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
 import type { PageCopy } from '@quorate/ui/protocol/session';

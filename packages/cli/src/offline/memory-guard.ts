@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { getHeapSpaceStatistics } from 'node:v8';
 import { operatingSystem } from '@quorate/io/node';
-import { machineMemory } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/member/starting';
 
 export const OUT_OF_MEMORY = 'too little memory is free to hold all its data. Copy it to a larger machine';
 const OUT_OF_HEAP =

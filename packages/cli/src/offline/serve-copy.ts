@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { systemClock } from '@quorate/api';
 import { inProcessServers } from '@quorate/api/in-process';
-import { Standalone } from '@quorate/replica/serving';
+import { Standalone } from '@quorate/member/serving';
 import { socketEndpoint } from '@quorate/server/common';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import { TrustedHttpServer } from '@quorate/server/ui/trusted-http';

@@ -2,7 +2,7 @@
  * One cluster of the playground, from its bootstrap to its end: members, links, clients, and what the members report.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { MemberInfo, MemberStatus } from '@quorate/member';
 import type { PlaygroundMember, PlaygroundMessage, PlaygroundState } from '@quorate/ui/protocol/playground';
 import { Clients } from './clients.js';
 import type { Position } from './log-terms.js';

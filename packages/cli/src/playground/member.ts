@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import type { PlaygroundMember } from '@quorate/ui/protocol/playground';
 import { HOST } from './relay.js';
 import type { Child, Workspace } from './workspace.js';

@@ -3,7 +3,7 @@
  * or a change of its status. Nothing is predicted from the user's clicks.
  */
 import { pluralize } from '@quorate/common/plural';
-import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { MemberInfo, MemberStatus } from '@quorate/member';
 import { memberIdText } from '@quorate/server/common';
 import type { PlaygroundEvent } from '@quorate/ui/protocol/playground';
 import { formatList, formatSeconds, majorityOf } from './format.js';

@@ -1,6 +1,6 @@
 /** Says in one sentence how the playground's cluster is doing, and what was lost if it cannot recover. */
 import { pluralize } from '@quorate/common/plural';
-import type { MemberInfo } from '@quorate/replica';
+import type { MemberInfo } from '@quorate/member';
 import type { PlaygroundState } from '@quorate/ui/protocol/playground';
 import { formatList, majorityOf } from './format.js';
 import type { LogTerms, Position } from './log-terms.js';

@@ -1,5 +1,5 @@
 /** Loads the member's code for the programs, and tunes V8 for it. */
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import type { ServeModules } from '@quorate/server/running';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */

@@ -18,7 +18,7 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/backup';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { backupOptions } from '@quorate/server/config';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import type { CommandContext } from '../connection/client-command.js';

@@ -4,10 +4,10 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { type Archive, type Catalog, containsUpload, type RestoreTarget, readCatalog, rebuild } from '@quorate/backup';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { memberIdText } from '@quorate/server/common';
-import { rangeOf, type Store } from '@quorate/store';
-import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { rangeOf, type Store } from '@quorate/state-machine';
+import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { type BucketFlags, bucketSettings, refuseFutureTimestamps, warn, withBucket } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import type { ProgressLine } from '../common/progress.js';

@@ -6,7 +6,7 @@ import {
   type ClusterPermission,
   clusterPermissionKey,
   clusterPermissionOf,
-} from '@quorate/store/auth/cluster-permissions';
+} from '@quorate/state-machine/auth/cluster-permissions';
 import { readSecretFromStdin } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
-import type { Failure, MemberDoor } from '@quorate/replica';
+import type { Failure, MemberDoor } from '@quorate/member';
 import { bestSurvivor } from '@quorate/server/common';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate as plainQuorate, unusedAddress } from '@quorate/testkit/servers/command-line';

@@ -18,7 +18,7 @@ import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 import { DirectoryBucket } from '@quorate/backup';
 import { systemWallClock } from '@quorate/io/node';
-import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { type MemberStore, type OpenOptions, open } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 

@@ -1,7 +1,7 @@
 /** Tests how ids are assigned to the members of a restored cluster. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SnapshotSummary } from '@quorate/replica';
+import type { SnapshotSummary } from '@quorate/member';
 import { planRestore, type RestoredClusterPlan } from '../../src/backup/restore-plan.js';
 
 const SAVED = { clusterId: 77, memberId: 5, index: 9, term: 2 } as SnapshotSummary;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type Member, type OpenOptions, open } from '@quorate/replica';
+import { type Member, type OpenOptions, open } from '@quorate/member';
 import { HealthChecks } from '@quorate/server/internal';
 import { Metrics } from '@quorate/server/running';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';

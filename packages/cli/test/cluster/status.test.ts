@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type BackupStatus, openStandalone } from '@quorate/replica';
+import { type BackupStatus, openStandalone } from '@quorate/member';
 import { QUORATE_VERSION } from '@quorate/server';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';

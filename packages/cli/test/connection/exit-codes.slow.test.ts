@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import type { Failure } from '@quorate/replica';
+import type { Failure } from '@quorate/member';
 import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { doorWith, runEtcd } from '@quorate/testkit/servers/server';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { TXN_OPERATIONS_CEILING } from '@quorate/server/config';
-import { TXN_OPERATIONS_MAX } from '@quorate/store';
+import { TXN_OPERATIONS_MAX } from '@quorate/state-machine';
 import { readArguments } from '../../src/etcd-command/arguments.js';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';
 import { etcdFlags, variableOf } from '../../src/etcd-command/flags.js';

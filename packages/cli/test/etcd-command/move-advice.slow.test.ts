@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { EtcdServers } from '@quorate/testkit';
 import { optionalTool } from '@quorate/testkit/common/tools';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';

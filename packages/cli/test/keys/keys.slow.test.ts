@@ -8,7 +8,7 @@ import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { Failure, MemberDoor } from '@quorate/replica';
+import type { Failure, MemberDoor } from '@quorate/member';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate as plainQuorate, startHangUpServer, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';

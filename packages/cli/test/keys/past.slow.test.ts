@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { revisionAtTime } from '@quorate/server/common';
-import { RevisionDates } from '@quorate/store/write/revision-dates';
+import { RevisionDates } from '@quorate/state-machine/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';

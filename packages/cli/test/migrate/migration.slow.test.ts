@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, ClientStore, type KeyValue, op } from '@quorate/client';
-import type { Member, MemberDoor } from '@quorate/replica';
-import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
+import type { Member, MemberDoor } from '@quorate/member';
+import { NO_LEASE, type RangeOperation, type Store } from '@quorate/state-machine';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
 import { CopyBatch } from '../../src/migrate/batch.js';

@@ -22,7 +22,7 @@ import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { connect } from '@quorate/client';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { EtcdServers, freePorts, ProcessCluster, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { shortLived } from '@quorate/testkit/processes/programs';
@@ -282,7 +282,7 @@ test('the files of the releases before the first freeze are read', async () => {
     ['member-0.1.0', 'later/19'],
     ['member-0.5.0', 'logged'],
   ] as const) {
-    const files = JSON.parse(String(fixture(`replica/test/fixtures/${name}.json.gz`))) as Record<string, string>;
+    const files = JSON.parse(String(fixture(`member/test/fixtures/${name}.json.gz`))) as Record<string, string>;
     for (const [file, bytes] of Object.entries(files)) {
       mkdirSync(path.dirname(at(name, file)), { recursive: true });
       writeFileSync(at(name, file), Buffer.from(bytes, 'base64'));

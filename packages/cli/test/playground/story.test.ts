@@ -1,7 +1,7 @@
 /** Tests the playground's sentences and logs against sequences of messages, without processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { MemberInfo, MemberStatus } from '@quorate/member';
 import { LogTerms } from '../../src/playground/log-terms.js';
 import { Narrator } from '../../src/playground/narrator.js';
 import type { SentMessage } from '../../src/playground/network.js';

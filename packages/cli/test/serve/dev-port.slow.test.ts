@@ -4,7 +4,7 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import type { ServeModules } from '@quorate/server/running';
 import { MEMBER_MODULES } from '@quorate/server/startup/defaults';
 import { freePorts } from '@quorate/testkit';

@@ -7,7 +7,7 @@ export interface Clock {
   nowMs(): number;
 }
 
-/** The machine's wall clock and uptime. Only the TTLs of keys depend on them (core/src/time/outage-tracker.ts). */
+/** The machine's wall clock and uptime. Only the TTLs of keys depend on them (replica/src/time/outage-tracker.ts). */
 export interface WallClock {
   /** Milliseconds since 1970. The wall clock may be wrong, and may jump. */
   dateMs(): number;

@@ -24,7 +24,7 @@ export interface PeerHandshake {
   readonly peer: PeerAddress;
   /** The peer's highest protocol version (transport/src/wire/versions.ts). */
   readonly version: number;
-  /** The short id of the peer's data directory, if it has sent one (core/src/members/directory-ids.ts). */
+  /** The short id of the peer's data directory, if it has sent one (replica/src/members/directory-ids.ts). */
   readonly mark: number | undefined;
 }
 

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
-import { open, restore } from '@quorate/replica';
+import { open, restore } from '@quorate/member';
 import { lockDirectory } from '../../src/disk/directory-lock.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-desktop-'));

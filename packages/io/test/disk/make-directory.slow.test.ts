@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { open, restore } from '@quorate/replica';
+import { open, restore } from '@quorate/member';
 import { makeFolder } from '../../src/disk/make-directory.js';
 
 const procSkip = existsSync('/proc/self') ? false : 'there is no /proc';

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, test } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import { FileDisk } from '../../src/disk/file-disk.js';
 import { makeFolder, missingDirectories } from '../../src/disk/make-directory.js';

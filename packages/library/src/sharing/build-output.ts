@@ -1,7 +1,7 @@
 /** Refuses a data directory that the application's next build or install would erase. */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
-import { unusableDirectoryError } from '@quorate/replica/starting';
+import { unusableDirectoryError } from '@quorate/member/starting';
 
 const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', '.svelte-kit', 'node_modules']);
 /** Directory names that count as build output only next to a package.json. */

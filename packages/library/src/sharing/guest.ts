@@ -5,7 +5,7 @@
  */
 import { connect, type Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
-import { StoreError } from '@quorate/replica';
+import { StoreError } from '@quorate/member';
 import type { Greeting } from './options.js';
 import type { SocketFile } from './socket-file.js';
 

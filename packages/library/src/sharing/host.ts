@@ -6,14 +6,14 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BackupStatus, type OpenOptions, StoreError } from '@quorate/replica';
-import { deferredErrorHandler } from '@quorate/replica/serving';
+import { type BackupStatus, type OpenOptions, StoreError } from '@quorate/member';
+import { deferredErrorHandler } from '@quorate/member/serving';
 import {
   type HostCallbacks,
   memberSettings,
   open as openMember,
   unusableDirectoryError,
-} from '@quorate/replica/starting';
+} from '@quorate/member/starting';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import type { TrustedHttpServer } from '@quorate/server/ui/trusted-http';
 import { HELLO, NEVER_HOSTS } from './guest.js';

@@ -8,8 +8,8 @@ import type { Store } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
-import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { unusableDirectoryError } from '@quorate/replica/starting';
+import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/member';
+import { unusableDirectoryError } from '@quorate/member/starting';
 import { refuseBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
 

@@ -1,6 +1,6 @@
 /** Checks the options of a shared store, and compares them with the options of its host. */
 import { invalid } from '@quorate/api/common';
-import type { ClusterOptions, OpenOptions } from '@quorate/replica';
+import type { ClusterOptions, OpenOptions } from '@quorate/member';
 import {
   absolutePath,
   type MemberSettings,
@@ -8,7 +8,7 @@ import {
   openOptions,
   requireBackupSettings,
   unusableDirectoryError,
-} from '@quorate/replica/starting';
+} from '@quorate/member/starting';
 import type { SharedOptions } from './types.js';
 
 const NO_CLUSTER = 'a shared store cannot be part of a cluster; run servers and use connect()';

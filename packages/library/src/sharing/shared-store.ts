@@ -6,8 +6,8 @@
  */
 
 import { Client, ClientStore } from '@quorate/client';
-import type { BackupStatus, ClusterOptions } from '@quorate/replica';
-import { memberSettings } from '@quorate/replica/starting';
+import type { BackupStatus, ClusterOptions } from '@quorate/member';
+import { memberSettings } from '@quorate/member/starting';
 import { SOCKET_ENDPOINT, socketEndpoint } from '@quorate/server/common';
 import { Attachment } from './attachment.js';
 import { sharedOptions } from './options.js';

@@ -11,7 +11,7 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
 import { invalid } from '@quorate/api/common';
 import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
-import { unusableDirectoryError } from '@quorate/replica/starting';
+import { unusableDirectoryError } from '@quorate/member/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;

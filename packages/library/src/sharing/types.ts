@@ -1,6 +1,6 @@
 /** The public types of `open({ dir, shared: true })`. */
 import type { Store } from '@quorate/api';
-import type { BackupStatus, OpenOptions } from '@quorate/replica';
+import type { BackupStatus, OpenOptions } from '@quorate/member';
 
 /**
  * The options of `open()` for a data directory that several processes of one machine share. A shared store belongs to

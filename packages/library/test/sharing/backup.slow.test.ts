@@ -5,7 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { ContinuousBackup } from '@quorate/backup';
-import type { BackupOptions } from '@quorate/replica';
+import type { BackupOptions } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EXIT } from '@quorate/cli/common/io';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { expressPage, type PageOptions } from '@quorate/server/page';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';

@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
 import { RequestIdIssuer } from '@quorate/api/internal';
 import { listLockFiles, lockDirectory } from '@quorate/io/node';
-import { restore } from '@quorate/replica';
+import { restore } from '@quorate/member';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';

@@ -1,7 +1,7 @@
 /**
  * Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor.
  */
-import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica/serving';
+import { type Caller, type ServedDoor, UserDoor } from '@quorate/member/serving';
 
 interface CallerHandlers<Handlers> {
   readonly caller: Caller;

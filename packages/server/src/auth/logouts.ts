@@ -4,7 +4,7 @@
  * compute the name, and the name does not reveal the token.
  */
 import { createHash } from 'node:crypto';
-import type { Store } from '@quorate/store';
+import type { Store } from '@quorate/state-machine';
 import { TokenMap } from './token-map.js';
 
 /** Returns the key that marks the token's logout. The name omits the signature, which has several valid encodings. */

@@ -10,7 +10,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { PasswordsBusyError, verifyPassword } from '@quorate/io/passwords';
-import type { AuthState } from '@quorate/store';
+import type { AuthState } from '@quorate/state-machine';
 import { FailedLogins } from './failed-logins.js';
 import { TokenMap } from './token-map.js';
 

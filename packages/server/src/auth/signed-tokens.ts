@@ -11,7 +11,7 @@
  * life only on the member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { type AuthState, PROVISIONAL_KEY_BYTES } from '@quorate/store';
+import { type AuthState, PROVISIONAL_KEY_BYTES } from '@quorate/state-machine';
 import { TokenMap } from './token-map.js';
 
 const NONCE_BYTES = 9;

@@ -3,7 +3,7 @@
  * it.
  */
 import { createHash } from 'node:crypto';
-import { machineMemory } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/member/starting';
 
 const ENTRIES_MAX = 10_000;
 /** Tokens up to this length are used as map keys unhashed. Hashing every token would slow down every request. */

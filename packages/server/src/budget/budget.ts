@@ -2,7 +2,7 @@
  * Accounts for and limits the memory, requests and connections that clients use, over all protocols
  * (docs/internals/decisions/one-budget.md).
  */
-import { machineMemory } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/member/starting';
 import { ConnectionSlot, type OverflowQueue } from './connection-slot.js';
 import { type CallerIdentity, Pool } from './pool.js';
 import { type BudgetPools, Reservation, type ReservationOptions } from './reservation.js';

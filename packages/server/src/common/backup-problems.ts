@@ -1,5 +1,5 @@
 /** The problems of continuous backup that members' statuses reveal, and a summary of a backup without problems. */
-import type { BackupStatus, MemberStatus } from '@quorate/replica';
+import type { BackupStatus, MemberStatus } from '@quorate/member';
 import type { Problem } from './problems.js';
 
 type MemberBackupStatus = Pick<MemberStatus, 'name' | 'role' | 'backup'>;

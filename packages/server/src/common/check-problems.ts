@@ -2,7 +2,7 @@
  * The problems that the latest comparison of the members reveals. A difference without a majority is an alarm
  * (problems.ts).
  */
-import type { CheckedMember, CheckStatus } from '@quorate/replica';
+import type { CheckedMember, CheckStatus } from '@quorate/member';
 import { memberIdText } from './member-id.js';
 import { MEMBER_DIFFERS_PAGE, type Problem } from './problems.js';
 

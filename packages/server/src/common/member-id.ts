@@ -1,7 +1,7 @@
 /** Formats and looks up member ids. */
 
-import { memberIdText } from '@quorate/core';
-import type { MemberInfo } from '@quorate/replica';
+import type { MemberInfo } from '@quorate/member';
+import { memberIdText } from '@quorate/replica';
 
 export { memberIdText };
 

@@ -1,8 +1,8 @@
 /**
  * The problems that members' statuses reveal, with their remedies. `quorate status` and the web page both report these.
  */
-import type { MemberStatus } from '@quorate/replica';
-import type { MemberReport } from '@quorate/replica/serving';
+import type { MemberStatus } from '@quorate/member';
+import type { MemberReport } from '@quorate/member/serving';
 
 export interface Problem {
   readonly title: string;

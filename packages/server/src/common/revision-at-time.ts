@@ -1,8 +1,8 @@
 /** Finds the revision that was current at a wall-clock time, for the HTTP API and the web page. */
 
-import { CLOCK_AHEAD_MS_MAX } from '@quorate/core';
-import type { MemberStatus } from '@quorate/replica';
-import type { ReadonlyRevisionDates } from '@quorate/store/write/revision-dates';
+import type { MemberStatus } from '@quorate/member';
+import { CLOCK_AHEAD_MS_MAX } from '@quorate/replica';
+import type { ReadonlyRevisionDates } from '@quorate/state-machine/write/revision-dates';
 
 export { CLOCK_AHEAD_MS_MAX };
 

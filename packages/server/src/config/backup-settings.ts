@@ -1,5 +1,5 @@
 /** Settings of continuous backup. */
-import type { BackupOptions } from '@quorate/replica';
+import type { BackupOptions } from '@quorate/member';
 import { boolean, choice, duration, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 

@@ -1,5 +1,5 @@
 /** Settings of the comparison of the members' states, of the check of a member's files, and of repairs. */
-import { CHECK_INTERVAL_MS } from '@quorate/core';
+import { CHECK_INTERVAL_MS } from '@quorate/replica';
 import { boolean, duration } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 

@@ -1,5 +1,5 @@
 /** The description of one setting. */
-import type { OpenOptions } from '@quorate/replica';
+import type { OpenOptions } from '@quorate/member';
 import type { Kind } from './kinds.js';
 
 export interface Setting<T> {

@@ -2,7 +2,7 @@
  * Defines every setting of `quorate serve` and `quorate-etcd`. Flags, `--help`, `--print-config`, error messages and
  * the manual's lists are generated from these entries. To regenerate the lists, run `make reference`.
  */
-import type { OpenOptions } from '@quorate/replica';
+import type { OpenOptions } from '@quorate/member';
 import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type AwsVariables, type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';

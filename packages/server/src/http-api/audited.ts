@@ -6,8 +6,8 @@
  */
 
 import { LogRateLimiter } from '@quorate/io/node';
-import type { Cluster } from '@quorate/replica';
-import type { ServedKv } from '@quorate/replica/serving';
+import type { Cluster } from '@quorate/member';
+import type { ServedKv } from '@quorate/member/serving';
 import type { Audit } from '../auth/audit.js';
 import { describeBriefly, describeInFull, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import { auditIdentityOf, auditTrail } from '../auth/audit-trail.js';

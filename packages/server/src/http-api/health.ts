@@ -10,8 +10,8 @@
  * A member that is still starting is alive but not ready.
  */
 import { messageOf } from '@quorate/api/common';
-import type { Member, ReadOptions } from '@quorate/replica';
-import type { DiskHang } from '@quorate/replica/serving';
+import type { Member, ReadOptions } from '@quorate/member';
+import type { DiskHang } from '@quorate/member/serving';
 import { text, textError } from '../http/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../http/types.js';
 

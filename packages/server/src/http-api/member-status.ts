@@ -1,5 +1,5 @@
 /** Reads another member's `GET /cluster/status`. */
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { JOIN_TOKEN_HEADER, statusTokenOf } from './admission.js';
 import { type ClientRequest, send } from './client.js';
 

@@ -4,8 +4,8 @@
  */
 
 import { isAscii } from 'node:buffer';
-import type { MemberErrorCode } from '@quorate/replica/serving';
-import { isMemberError } from '@quorate/replica/serving';
+import type { MemberErrorCode } from '@quorate/member/serving';
+import { isMemberError } from '@quorate/member/serving';
 import { SMALL_BYTES } from '../budget/unread.js';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import { type HttpResponse, JSON_TYPE, TEXT } from './types.js';

@@ -1,5 +1,5 @@
 /** Metrics of continuous backup. A member without backup settings has none. */
-import type { BackupStatus } from '@quorate/replica';
+import type { BackupStatus } from '@quorate/member';
 import type { MetricRow } from './scraped.js';
 
 function seconds(milliseconds = 0): number {

@@ -1,5 +1,5 @@
 /** Metrics of the consistency checks, which compare the members' state hashes. */
-import type { CheckStatus } from '@quorate/replica';
+import type { CheckStatus } from '@quorate/member';
 import type { MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 

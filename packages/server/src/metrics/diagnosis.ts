@@ -1,5 +1,5 @@
 /** Metrics of slow requests, disk hangs and reloads of the settings. */
-import type { DiskHang } from '@quorate/replica/serving';
+import type { DiskHang } from '@quorate/member/serving';
 import type { MetricRow } from './scraped.js';
 
 export interface Diagnosis {

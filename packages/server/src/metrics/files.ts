@@ -1,5 +1,5 @@
 /** Metrics of a member's repairs, and of the checks of its files. */
-import type { FileMetrics } from '@quorate/replica';
+import type { FileMetrics } from '@quorate/member';
 import type { MetricRow } from './scraped.js';
 
 export const FILE_ROWS: readonly MetricRow<FileMetrics>[] = [

@@ -2,7 +2,7 @@
  * Metrics of a member under etcd's names and types, so that dashboards and alerts for etcd work [E47]. Where etcd has
  * no such metric, the name begins with `quorate_`.
  */
-import type { MemberMetrics, MemberStatus } from '@quorate/replica';
+import type { MemberMetrics, MemberStatus } from '@quorate/member';
 import type { HealthChecks } from '../http-api/health.js';
 import type { MetricRow, Sample } from './scraped.js';
 

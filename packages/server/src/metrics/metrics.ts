@@ -3,7 +3,7 @@
  * `make reference`.
  */
 
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import type { Registry } from 'prom-client';
 import type { AuditLog } from '../auth/audit.js';
 import type { RequestLimits } from '../auth/request-limits.js';

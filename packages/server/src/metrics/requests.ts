@@ -2,7 +2,7 @@
  * Counts HTTP requests and their durations by route, method and status. Observing a request costs two array look-ups
  * and a few additions.
  */
-import type { HistogramSnapshot } from '@quorate/replica';
+import type { HistogramSnapshot } from '@quorate/member';
 import type { Labels, MetricRow } from './scraped.js';
 
 const ROUTES = [

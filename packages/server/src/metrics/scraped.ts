@@ -5,7 +5,7 @@
  * A scrape has thousands of lines, so the formatted text of each label object is cached. The cache is keyed by object
  * identity. To benefit from the cache, a row should return the same label objects on every scrape.
  */
-import type { HistogramSnapshot } from '@quorate/replica';
+import type { HistogramSnapshot } from '@quorate/member';
 
 export type Labels = Readonly<Record<string, string | number>>;
 

@@ -3,7 +3,7 @@
  * backend database, which Quorate does not have. Here, a commit is the batch of entries applied in one iteration of the
  * member's main loop.
  */
-import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/replica';
+import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/member';
 import { hexId, type MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 

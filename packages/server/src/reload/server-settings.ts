@@ -1,8 +1,8 @@
 /** Passes changed settings to the parts of a running server. */
 
-import type { Limits, Member } from '@quorate/replica';
-import { servedDoor } from '@quorate/replica/serving';
-import { machineMemory } from '@quorate/replica/starting';
+import type { Limits, Member } from '@quorate/member';
+import { servedDoor } from '@quorate/member/serving';
+import { machineMemory } from '@quorate/member/starting';
 import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
 import type { SwitchableAudit } from '../auth/switched-audit.js';

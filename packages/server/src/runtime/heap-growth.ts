@@ -18,7 +18,7 @@
  *   collected.
  */
 import { getHeapStatistics } from 'node:v8';
-import { machineMemory } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/member/starting';
 import { isFlagGiven, setFlag } from './v8-flags.js';
 
 export const GROWTH_BYTES: number = 96 * 1024 * 1024;

@@ -7,7 +7,7 @@
  *     expected 3, members node1 to node3, node3 is silent     wait for node3
  *     the same, with node4 as a learner                       wait for node3: a learner cannot replace a voter
  */
-import type { Member, MemberStatus } from '@quorate/replica';
+import type { Member, MemberStatus } from '@quorate/member';
 import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 

@@ -1,7 +1,7 @@
 /** The last checks of a server that has an empty data directory, and is about to bootstrap a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OpenOptions } from '@quorate/replica';
-import { findRescuedFile } from '@quorate/replica/starting';
+import type { OpenOptions } from '@quorate/member';
+import { findRescuedFile } from '@quorate/member/starting';
 import { type Config, memberOptions, runsAlone } from '../config/settings.js';
 import type { HttpApi } from '../http-api/api.js';
 import type { Log } from './log.js';

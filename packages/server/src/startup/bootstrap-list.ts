@@ -5,8 +5,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { BOOTSTRAP_LIST_FILE, type BootstrapPeer, bootstrapToken } from '@quorate/core';
-import { type StaticCluster, staticIds } from '@quorate/replica';
+import { type StaticCluster, staticIds } from '@quorate/member';
+import { BOOTSTRAP_LIST_FILE, type BootstrapPeer, bootstrapToken } from '@quorate/replica';
 
 /**
  * Derives the initial cluster configuration from the bootstrap list. Every bootstrap member computes the same result.

@@ -1,5 +1,5 @@
 /** Extra options for a server started with etcd's flags. */
-import type { OpenOptions } from '@quorate/replica';
+import type { OpenOptions } from '@quorate/member';
 import type { EtcdSettings } from '../etcd/common/settings.js';
 import type { TlsPlan } from '../tls/plan.js';
 

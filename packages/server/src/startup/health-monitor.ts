@@ -4,7 +4,7 @@
  * line follows when the problem is over.
  */
 
-import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
+import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/member';
 import { memberIdText } from '../common/member-id.js';
 import { commitProblems, FREE_SPACE_REMEDY, LOST_MAJORITY_REMEDY, SLOW_DISK_REMEDY } from '../common/problems.js';
 import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';

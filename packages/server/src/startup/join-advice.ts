@@ -1,8 +1,8 @@
 /** Explains why a new member finds no cluster. The most specific evidence comes first. */
 
 import { isLoopback } from '@quorate/common/loopback';
-import type { ProbeResult } from '@quorate/core';
-import type { JoinRequest } from '@quorate/replica';
+import type { JoinRequest } from '@quorate/member';
+import type { ProbeResult } from '@quorate/replica';
 import { parseAddress } from '../config/address.js';
 
 interface JoinSettings {

@@ -3,10 +3,11 @@
  * member accepts or the timeout expires.
  *
  * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each
- * round, mayBootstrap() of @quorate/replica decides whether to create the cluster.
+ * round, mayBootstrap() of @quorate/member decides whether to create the cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, jittered } from '@quorate/api/common';
+import type { JoinRequest, JoinResult, NewCluster } from '@quorate/member';
 import {
   type BootstrapPeer,
   type BootstrapPlan,
@@ -15,8 +16,7 @@ import {
   mustWithdraw,
   type ProbeResult,
   type ReadBackupResult,
-} from '@quorate/core';
-import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
+} from '@quorate/replica';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { fetchMemberStatus } from '../http-api/member-status.js';

@@ -1,9 +1,9 @@
 /**
  * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses.
  * peer-finder.ts in
- * @quorate/replica decides when to ask.
+ * @quorate/member decides when to ask.
  */
-import type { MemberAddress, MemberStatus } from '@quorate/replica';
+import type { MemberAddress, MemberStatus } from '@quorate/member';
 import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';
 
 const ATTEMPT_TIMEOUT_MS = 1000;

@@ -10,7 +10,7 @@
  */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { BOOTSTRAP_LIST_FILE, MEMBER_DATA } from '@quorate/core';
+import { BOOTSTRAP_LIST_FILE, MEMBER_DATA } from '@quorate/replica';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';

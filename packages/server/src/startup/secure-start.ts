@@ -4,9 +4,9 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isLoopback } from '@quorate/common/loopback';
-import type { ClientGate } from '@quorate/core';
-import type { Member } from '@quorate/replica';
-import { declareRoot } from '@quorate/replica/starting';
+import type { Member } from '@quorate/member';
+import { declareRoot } from '@quorate/member/starting';
+import type { ClientGate } from '@quorate/replica';
 import { errorFields } from '../common/error-fields.js';
 import { unexpandedMessage } from '../config/placeholders.js';
 import { declaresRoot } from '../config/root-relations.js';

@@ -1,12 +1,12 @@
 /**
  * Detects a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when
- * another cluster dials the peer port. secondCluster() of @quorate/replica evaluates the evidence.
+ * another cluster dials the peer port. secondCluster() of @quorate/member evaluates the evidence.
  */
 
-import { type SecondCluster, secondCluster } from '@quorate/core';
 import type { TraceEventName } from '@quorate/io';
-import type { Member } from '@quorate/replica';
-import { servedDoor } from '@quorate/replica/serving';
+import type { Member } from '@quorate/member';
+import { servedDoor } from '@quorate/member/serving';
+import { type SecondCluster, secondCluster } from '@quorate/replica';
 import type { HealthChecks } from '../http-api/health.js';
 import type { MemberCredentials } from '../http-api/member-status.js';
 import type { Log } from './log.js';

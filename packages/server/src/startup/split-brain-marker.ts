@@ -4,7 +4,7 @@
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { ANY_CLUSTER, type SecondCluster } from '@quorate/core';
+import { ANY_CLUSTER, type SecondCluster } from '@quorate/replica';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';
 

@@ -1,6 +1,6 @@
 /** Derives the TLS configuration of the client and peer ports from the settings. */
 import path from 'node:path';
-import type { TlsOptions } from '@quorate/replica';
+import type { TlsOptions } from '@quorate/member';
 import type { Config } from '../config/settings.js';
 
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {

@@ -1,5 +1,5 @@
 /** Sums up requests by a name that callers choose, in bounded memory. */
-import type { LoadAmounts, LoadRow } from '@quorate/replica/serving';
+import type { LoadAmounts, LoadRow } from '@quorate/member/serving';
 
 export const ROWS_MAX = 1000;
 /** A full table keeps this many of its largest rows for each measure. */

@@ -1,5 +1,5 @@
 /** Measures who loads this member, for `quorate top`. Nothing is counted unless a measurement is running. */
-import type { Load, LoadAmounts, LoadRequest } from '@quorate/replica/serving';
+import type { Load, LoadAmounts, LoadRequest } from '@quorate/member/serving';
 import { fromStoredName } from '../auth/callers.js';
 import { addTo, LoadTable, noLoad, type Sums } from './load-table.js';
 

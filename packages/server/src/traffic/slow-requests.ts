@@ -1,5 +1,5 @@
 /** Logs slow requests at a bounded rate, and remembers the latest for the member's report. */
-import type { SlowRequest } from '@quorate/replica/serving';
+import type { SlowRequest } from '@quorate/member/serving';
 
 export const LINES_PER_SECOND = 10;
 export const REQUESTS_KEPT = 50;

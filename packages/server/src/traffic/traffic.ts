@@ -4,7 +4,7 @@
  * A protocol asks wants() at the end of each request, and describes the request only if the result is true. A fast
  * request thus costs two comparisons while nobody measures.
  */
-import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/replica/serving';
+import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/member/serving';
 import { type Callers, fromStoredName, type PresentedCredentials } from '../auth/callers.js';
 import type { Config } from '../config/settings.js';
 import { Measurements } from './measurements.js';

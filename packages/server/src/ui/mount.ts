@@ -5,7 +5,7 @@ import type { KeptStore, Store } from '@quorate/api';
 import { checks, isObject, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { KEPT_STORE } from '@quorate/api/internal';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { hostList } from '../config/kinds.js';
 import { FRAME_ANCESTOR, NAME_COLORS } from '../config/ui-settings.js';

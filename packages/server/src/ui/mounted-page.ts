@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';

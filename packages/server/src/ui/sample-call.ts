@@ -1,6 +1,6 @@
 /** The call with which `quorate dev` offers sample data. */
-import type { Member } from '@quorate/replica';
-import { privilegedDoor } from '@quorate/replica/serving';
+import type { Member } from '@quorate/member';
+import { privilegedDoor } from '@quorate/member/serving';
 import type { SampleCalls } from '@quorate/ui/protocol/session';
 import { type PageCallTable, write } from './common/call.js';
 import { DoorStore } from './guards/context.js';

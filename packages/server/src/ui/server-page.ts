@@ -1,7 +1,7 @@
 /** Connects the web page to a server's settings, users and member. */
 
 import { isLoopback } from '@quorate/common/loopback';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import type { Config } from '../config/settings.js';
 import { OwnHosts } from '../http/own-hosts.js';
 import type { RequestHandler } from '../http/types.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
-import { SYSTEM } from '@quorate/store';
+import { SYSTEM } from '@quorate/state-machine';
 import { waitUntil } from '@quorate/testkit';
 import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, call, doorWith, runEtcd, WatchCall } from '@quorate/testkit/servers/server';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { PasswordsBusyError } from '@quorate/io/passwords';
-import { NO_AUTH } from '@quorate/store';
+import { NO_AUTH } from '@quorate/state-machine';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 

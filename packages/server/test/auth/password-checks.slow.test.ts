@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { NO_AUTH } from '@quorate/store';
+import { NO_AUTH } from '@quorate/state-machine';
 import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, call, runEtcd } from '@quorate/testkit/servers/server';
 import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { describe, it, test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
-import { Store, SYSTEM } from '@quorate/store';
+import { Store, SYSTEM } from '@quorate/state-machine';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
-import { quarantined } from '@quorate/core';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
+import { quarantined } from '@quorate/replica';
 import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';

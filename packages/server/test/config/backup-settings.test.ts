@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UPLOAD_LIMITS } from '@quorate/backup';
-import type { BackupStatus } from '@quorate/replica';
-import { memberSettings } from '@quorate/replica/starting';
+import type { BackupStatus } from '@quorate/member';
+import { memberSettings } from '@quorate/member/starting';
 import { backupProblems, backupSummary } from '../../src/common/backup-problems.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
 import { configTable } from '../../src/config/print.js';

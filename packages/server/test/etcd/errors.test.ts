@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StoreError } from '@quorate/client';
 import { grpcError } from '@quorate/client/errors';
+import type { MemberErrorCode } from '@quorate/member/serving';
 import { etcdErrorNameOf, GRPC_CODES } from '@quorate/proto';
-import type { MemberErrorCode } from '@quorate/replica/serving';
 import { errorFailure } from '../../src/etcd/common/errors.js';
 
 /** Expected status codes and messages, exactly as etcd 3.7 sends them. */

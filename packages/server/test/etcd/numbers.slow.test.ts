@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
+import type { MemberDoor } from '@quorate/member';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
-import { decodeCommand, encodeCommand } from '@quorate/store';
+import { decodeCommand, encodeCommand } from '@quorate/state-machine';
 import {
   assertEtcdError,
   bytes,

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
+import type { MemberDoor } from '@quorate/member';
 import {
   type LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
@@ -14,7 +15,6 @@ import {
   SERVICES,
   TxnRequest,
 } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
 import {
   assertEtcdError,
   bytes,

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { Budget } from '../../src/budget/budget.js';

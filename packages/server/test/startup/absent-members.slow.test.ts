@@ -1,7 +1,7 @@
 /** A leader removes members that have been silent for too long (QUORATE_REMOVE_ABSENT_AFTER). */
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
-import type { MemberMetrics } from '@quorate/replica';
+import type { MemberMetrics } from '@quorate/member';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
 import { AbsentMemberRemover } from '../../src/startup/absent-members.js';
 import { createLog } from '../../src/startup/log.js';

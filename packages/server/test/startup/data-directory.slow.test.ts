@@ -8,7 +8,7 @@ import { existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, syml
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type JoinRequest, open } from '@quorate/replica';
+import { type JoinRequest, open } from '@quorate/member';
 import { createLog } from '../../src/startup/log.js';
 import { completeSettingAside, setAside } from '../../src/startup/rejoin.js';
 

@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { freePorts } from '@quorate/testkit';
 import { openWith } from '../../src/startup/defaults.js';
 import { createLog } from '../../src/startup/log.js';

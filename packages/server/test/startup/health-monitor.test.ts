@@ -1,7 +1,7 @@
 /** Tests that a running server writes a log message for each problem that needs an operator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberMetrics, MemberStatus } from '@quorate/replica';
+import type { MemberMetrics, MemberStatus } from '@quorate/member';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
 import { waitFor } from '@quorate/testkit/servers/sockets';
 import { HealthMonitor } from '../../src/startup/health-monitor.js';

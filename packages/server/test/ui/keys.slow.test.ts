@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberStore } from '@quorate/replica';
-import { privilegedDoor } from '@quorate/replica/serving';
-import { putOf } from '@quorate/store';
+import type { MemberStore } from '@quorate/member';
+import { privilegedDoor } from '@quorate/member/serving';
+import { putOf } from '@quorate/state-machine';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';
 import type { PageCallContext } from '../../src/ui/common/call.js';

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { Client, ClientStore } from '@quorate/client';
-import type { MemberStore } from '@quorate/replica';
+import type { MemberStore } from '@quorate/member';
 import { addUsers, PageClient } from '@quorate/testkit/servers/page-calls';
 import express from 'express';
 import fastify, { type FastifyRequest } from 'fastify';

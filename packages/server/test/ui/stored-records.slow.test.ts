@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { storedTimesAfter } from '@quorate/api/cron';
-import { Store } from '@quorate/store';
+import { Store } from '@quorate/state-machine';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 
 type Row = Readonly<Record<string, unknown>>;

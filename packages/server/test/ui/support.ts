@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
-import { type Member, type MemberStore, openStandalone } from '@quorate/replica';
+import { type Member, type MemberStore, openStandalone } from '@quorate/member';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 import type { AuditEntry } from '../../src/auth/audit.js';
 import { CALLER_DEFAULTS, type CallerOptions, Callers } from '../../src/auth/callers.js';

@@ -1,5 +1,5 @@
 /** Mutants that let a damaged member win a comparison, or spread its state. */
-import { coreTest, inCore, type Mutant } from '../mutant.js';
+import { inReplica, type Mutant, replicaTest } from '../mutant.js';
 
 const found = {
   bug: 'own',
@@ -13,20 +13,20 @@ export const checks: readonly Mutant[] = [
     ...found,
     name: 'a-copy-is-a-witness',
     planted: "checks: a member that got the leader's snapshot counts as a second witness for the leader's state",
-    edits: [inCore('checks/witnesses', '[id, ...origin.sources]', '[id]')],
+    edits: [inReplica('checks/witnesses', '[id, ...origin.sources]', '[id]')],
   },
   {
     ...found,
     name: 'a-snapshot-replaces-unseen',
     planted: 'checks: a member does not keep the state that a snapshot contradicts',
-    edits: [inCore('snapshots/snapshots', 'const reason = slice.value;', 'const reason = undefined;')],
+    edits: [inReplica('snapshots/snapshots', 'const reason = slice.value;', 'const reason = undefined;')],
   },
   {
     ...found,
     name: 'snapshots-leave-unchecked',
     planted: 'checks: the leader sends its snapshot without being compared first',
-    edits: [inCore('checks/snapshot-gate', 'return !isHeld;', 'return true;')],
-    test: coreTest('checks/copies.slow'),
+    edits: [inReplica('checks/snapshot-gate', 'return !isHeld;', 'return true;')],
+    test: replicaTest('checks/copies.slow'),
     outOfReach: 'no state is damaged in these runs',
   },
 ];

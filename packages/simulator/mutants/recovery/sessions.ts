@@ -1,11 +1,11 @@
 /** Mutants that break client sessions, by which a client recovers from a lost response. */
-import { type Edit, inApi, inStore, type Mutant } from '../mutant.js';
+import { type Edit, inApi, inStateMachine, type Mutant } from '../mutant.js';
 
 function mutant(name: string, planted: string, ...edits: readonly Edit[]): Mutant {
   return { bug: 'own', kind: 'safety', name, planted, edits };
 }
 
-const inSessions = (find: string, replace: string): Edit => inStore('write/sessions', find, replace);
+const inSessions = (find: string, replace: string): Edit => inStateMachine('write/sessions', find, replace);
 const inNumbering = (find: string, replace: string): Edit => inApi('store/request-ids', find, replace);
 const inRetries = (find: string, replace: string): Edit => inApi('store/retries', find, replace);
 
@@ -48,22 +48,22 @@ export const sessions: readonly Mutant[] = [
   mutant(
     'errors-not-recorded',
     'sessions: an error is marked as final, and not kept',
-    inStore('write/deduplicator', 'this.cacheResult(', "if (response.kind !== 'error') this.cacheResult("),
+    inStateMachine('write/deduplicator', 'this.cacheResult(', "if (response.kind !== 'error') this.cacheResult("),
   ),
   mutant(
     'repetition-has-no-time',
     'sessions: the timestamp of a repeated lease command does not advance cluster time',
-    inStore('write/deduplicator', 'this.#control.advanceTime(operation);', ';'),
+    inStateMachine('write/deduplicator', 'this.#control.advanceTime(operation);', ';'),
   ),
   mutant(
     'sessions-survive-enabling',
     'sessions: enabling or disabling authentication ends no session',
-    inStore('write/control', 'this.sessions.clear();', ';'),
+    inStateMachine('write/control', 'this.sessions.clear();', ';'),
   ),
   mutant(
     'follower-keeps-another-result',
     'sessions: a member at which no caller waits skips the reads of a numbered command',
-    inStore(
+    inStateMachine(
       'write/writer',
       'const cached = this.#output.cachedReads?.read(',
       'const cached = this.#output.resultsMax <= 0 ? undefined : this.#output.cachedReads?.read(',

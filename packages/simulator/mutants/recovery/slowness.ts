@@ -1,8 +1,17 @@
 /** Mutants that take a slow disk or link for a dead one, or a dead one for a slow one. */
-import { coreTest, type Edit, inCore, inRaft, inTransport, type Mutant, raftTest, transportTest } from '../mutant.js';
+import {
+  type Edit,
+  inRaft,
+  inReplica,
+  inTransport,
+  type Mutant,
+  raftTest,
+  replicaTest,
+  transportTest,
+} from '../mutant.js';
 
 const IN_CORE = raftTest('slow-disks');
-const IN_TRANSFER = coreTest('snapshots/snapshot-transfer');
+const IN_TRANSFER = replicaTest('snapshots/snapshot-transfer');
 const IN_SLOW_RUN = 'packages/simulator/dist/test/slow-run.slow.test.js';
 const SENDER = 'snapshots/snapshot-sender';
 const RECEIVER = 'snapshots/snapshot-receiver';
@@ -119,31 +128,31 @@ export const slowness: readonly Mutant[] = [
     'silence-repeats-chunks',
     'snapshot sender: chunks are repeated before a marker has come back',
     IN_SLOW_RUN,
-    inCore(SENDER, ' && oldest.nextProbeId <= returnedMarker', ''),
+    inReplica(SENDER, ' && oldest.nextProbeId <= returnedMarker', ''),
   ),
   slow(
     'lost-chunks-stay-lost',
     'snapshot sender: no chunk is ever repeated',
     IN_TRANSFER,
-    inCore(SENDER, 'oldest.nextProbeId <= returnedMarker', 'false'),
+    inReplica(SENDER, 'oldest.nextProbeId <= returnedMarker', 'false'),
   ),
   slow(
     'slow-transfer-given-up',
     'snapshot sender: a transfer times out although its follower responds to heartbeats',
     IN_TRANSFER,
-    inCore(SENDER, ' && !this.#options.isActive(to)', ''),
+    inReplica(SENDER, ' && !this.#options.isActive(to)', ''),
   ),
   slow(
     'marker-overtakes-write',
     'snapshot receiver: a marker comes back before earlier chunks are acknowledged',
     IN_TRANSFER,
-    inCore(RECEIVER, '!isWriting && ', ''),
+    inReplica(RECEIVER, '!isWriting && ', ''),
   ),
   slow(
     'rejected-while-installing',
     'snapshot receiver: a complete transfer is rejected while its installation is synced',
     IN_TRANSFER,
-    inCore(RECEIVER, 'transferId, whole.status, 0', "transferId, this.#finishing ? 'receiving' : 'rejected', 0"),
+    inReplica(RECEIVER, 'transferId, whole.status, 0', "transferId, this.#finishing ? 'receiving' : 'rejected', 0"),
   ),
   slow(
     'backlog-follows-gap',

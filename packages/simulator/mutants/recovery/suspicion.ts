@@ -1,8 +1,17 @@
 /** Mutants that break the election after a sign that the leader's process is gone. */
-import { coreTest, type Edit, inCore, inRaft, inTransport, type Mutant, raftTest, transportTest } from '../mutant.js';
+import {
+  type Edit,
+  inRaft,
+  inReplica,
+  inTransport,
+  type Mutant,
+  raftTest,
+  replicaTest,
+  transportTest,
+} from '../mutant.js';
 
 const IN_CORE = raftTest('suspicion');
-const IN_MEMBER = coreTest('timing/leader-gone.slow');
+const IN_MEMBER = replicaTest('timing/leader-gone.slow');
 const IN_NETWORK = transportTest('tcp/gone.slow');
 
 /** A mutant whose only harm is an election that comes later, needlessly or to another member. */
@@ -87,7 +96,7 @@ export const suspicion: readonly Mutant[] = [
     'low-priority-asks-first',
     'suspicion: a member with a low priority asks at once',
     IN_MEMBER,
-    inCore('timing/leader-gone', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
+    inReplica('timing/leader-gone', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
   ),
   untimely(
     'suspects-while-idle',
@@ -99,7 +108,7 @@ export const suspicion: readonly Mutant[] = [
     'parked-writes-fail-early',
     'replica: the wait of requests for a leader begins with the early election',
     IN_MEMBER,
-    inCore('timing/leaderless', 'this.#postponedTicks = ticks;', ''),
+    inReplica('timing/leaderless', 'this.#postponedTicks = ticks;', ''),
   ),
   untimely(
     'timeout-is-a-sign',

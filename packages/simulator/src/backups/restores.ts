@@ -9,9 +9,9 @@
  */
 import { createHash } from 'node:crypto';
 import { type Archive, ArchiveError, type Catalog, type FullBackup, readCatalog, rebuild } from '@quorate/backup';
-import type { StateMachine } from '@quorate/core';
-import { rangeOf } from '@quorate/store';
-import { type ModelValue, showKeyValue, showModelValue } from '@quorate/store/reference/model-format';
+import type { StateMachine } from '@quorate/replica';
+import { rangeOf } from '@quorate/state-machine';
+import { type ModelValue, showKeyValue, showModelValue } from '@quorate/state-machine/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';
 import { require } from '../checks/violation.js';
 

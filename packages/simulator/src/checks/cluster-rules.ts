@@ -16,7 +16,6 @@
  * member-rules.ts checks each member's view of itself and of its peers.
  */
 
-import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/core';
 import {
   type ConfigState,
   checkState,
@@ -28,7 +27,8 @@ import {
   type RaftSnapshot,
   snapshotState,
 } from '@quorate/raft';
-import { decodeCommand, type Platform } from '@quorate/store';
+import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica';
+import { decodeCommand, type Platform } from '@quorate/state-machine';
 import { MemberRules, type ObservedMember } from './member-rules.js';
 import { require, violated } from './violation.js';
 

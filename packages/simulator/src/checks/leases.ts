@@ -12,13 +12,15 @@
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-expiry.ts
  * checks that every lease eventually expires.
  */
-import type { Command, LeaseId } from '@quorate/store';
+import type { Command, LeaseId } from '@quorate/state-machine';
 import { describe, type RecordedRequest } from './requests.js';
 import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Number of heartbeat intervals that a member must miss to count as paused (see lease-expiry.ts in @quorate/core). */
+/**
+ * Number of heartbeat intervals that a member must miss to count as paused (see lease-expiry.ts in @quorate/replica).
+ */
 const PAUSE_HEARTBEATS = 3;
 const MS_PER_SECOND = 1000;
 

@@ -19,8 +19,8 @@
  *   at most once        no client write without a request id is committed at two indexes
  */
 
-import type { Replica } from '@quorate/core';
 import type { MemberId, Message, Raft, VoteResponseMessage } from '@quorate/raft';
+import type { Replica } from '@quorate/replica';
 import { require, violated } from './violation.js';
 
 /** The checker's view of each member's durable entries and term. */

@@ -1,6 +1,6 @@
 /**
- * Checks the store against a reference model (StoreModel of @quorate/store). The model applies the committed log, which
- * yields the expected client responses, watch events and member states. The checks are:
+ * Checks the store against a reference model (StoreModel of @quorate/state-machine). The model applies the committed
+ * log, which yields the expected client responses, watch events and member states. The checks are:
  *
  * - Each response must match the model's response to the same entry.
  * - Each member's revision, compaction, time and leases must match the model's at the same log index.
@@ -10,8 +10,8 @@
  * runs.
  */
 
-import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
+import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/replica';
 import {
   type Command,
   decodeCommand,
@@ -23,9 +23,9 @@ import {
   type Response,
   type Store,
   TXN_OPERATIONS_MAX,
-} from '@quorate/store';
-import { comparable, type ModelEvent } from '@quorate/store/reference/model-format';
-import { StoreModel } from '@quorate/store/reference/store-model';
+} from '@quorate/state-machine';
+import { comparable, type ModelEvent } from '@quorate/state-machine/reference/model-format';
+import { StoreModel } from '@quorate/state-machine/reference/store-model';
 import { AppliedOnceChecker } from './applied-once.js';
 import { byEndTime, byStartTime } from './history.js';
 import { LeaseRules, type LeaseRulesOptions } from './leases.js';

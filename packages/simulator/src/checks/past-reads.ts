@@ -5,7 +5,7 @@
  * - Reads return only values that some client wrote.
  * - Repeated reads from one member never go back in time.
  */
-import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/store';
+import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/state-machine';
 import { type Operation, stripPadding } from './history.js';
 import type { ValueGenerator } from './values.js';
 import { require, violated } from './violation.js';

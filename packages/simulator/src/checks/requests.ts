@@ -10,7 +10,7 @@
  * - A single client sends all requests for a lease, one at a time.
  * - After an unknown outcome, that client abandons the lease.
  */
-import type { Command, LeaseId, WriteLimits } from '@quorate/store';
+import type { Command, LeaseId, WriteLimits } from '@quorate/state-machine';
 import { Violation } from './violation.js';
 
 export type RequestOutcome = 'ok' | 'pending' | 'rejected' | 'unknown';

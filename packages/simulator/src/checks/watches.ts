@@ -4,8 +4,8 @@
  * have sent all events up to that revision.
  */
 
-import type { StoreEvent, WatchOptions } from '@quorate/store';
-import { type ModelEvent, showEvent, showModelEvent } from '@quorate/store/reference/model-format';
+import type { StoreEvent, WatchOptions } from '@quorate/state-machine';
+import { type ModelEvent, showEvent, showModelEvent } from '@quorate/state-machine/reference/model-format';
 import type { Oracle } from './oracle.js';
 import { require } from './violation.js';
 

@@ -3,9 +3,9 @@
  * safety checks (Raft paper, figure 3) come from the Raft package's test harness.
  */
 
-import { REPLICA_LIMITS } from '@quorate/core';
 import { describeMessage } from '@quorate/raft';
 import { type Envelope, type MachineState, RaftCluster } from '@quorate/raft/testing';
+import { REPLICA_LIMITS } from '@quorate/replica';
 import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
 import type { SeededRandom, Stream } from '../world/random.js';

@@ -2,7 +2,7 @@
  * Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left
  * after a run.
  */
-import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/store';
+import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/state-machine';
 import { require } from '../checks/violation.js';
 
 interface HeldLock {

@@ -5,9 +5,9 @@
  */
 
 import { type Store, StoreError } from '@quorate/api';
-import type { MemberDoor } from '@quorate/replica';
-import { TestStore } from '@quorate/replica/test-store';
-import type { Store as StoreState } from '@quorate/store';
+import type { MemberDoor } from '@quorate/member';
+import { TestStore } from '@quorate/member/test-store';
+import type { Store as StoreState } from '@quorate/state-machine';
 import type { AsyncWorkload } from '../swarm/clients/async-workload.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';

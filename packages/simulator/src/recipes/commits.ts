@@ -3,9 +3,9 @@
  * compacted or lost.
  */
 
-import { containsCommand, decodeVersionEntry } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
-import { decodeCommand, Store, type StoreEvent } from '@quorate/store';
+import { containsCommand, decodeVersionEntry } from '@quorate/replica';
+import { decodeCommand, Store, type StoreEvent } from '@quorate/state-machine';
 import type { World } from '../world/world.js';
 
 /**

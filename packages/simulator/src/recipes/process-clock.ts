@@ -1,5 +1,5 @@
 /** The clock of a simulated process: virtual time with a per-process speed and wall-clock offset. */
-import type { MovableClock } from '@quorate/replica/test-store';
+import type { MovableClock } from '@quorate/member/test-store';
 import type { EventQueue } from '../world/schedule.js';
 
 const WALL_CLOCK_START_MS = Date.UTC(2030, 0, 1);

@@ -1,5 +1,5 @@
 /** A watch that moves to another member when its current member dies. It also moves at random from time to time. */
-import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
+import type { Watcher, WatchOptions, WatchSink } from '@quorate/state-machine';
 import type { Incarnation } from '../world/incarnation.js';
 import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';

@@ -8,7 +8,7 @@
  * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has
  * already lost, and only fencing stops its writes. These runs skip the checks that rely on timing.
  */
-import { slicedWork } from '@quorate/replica/internal';
+import { slicedWork } from '@quorate/member/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import { drawUnscriptedScenario, type Scenario, withPlan } from '../world/scenario.js';

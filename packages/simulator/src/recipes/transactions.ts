@@ -9,7 +9,7 @@
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import { allowAnyPut } from '@quorate/api/internal';
-import type { Store as StoreState } from '@quorate/store';
+import type { Store as StoreState } from '@quorate/state-machine';
 import { require } from '../checks/violation.js';
 import { entriesOf } from './check-helpers.js';
 import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';

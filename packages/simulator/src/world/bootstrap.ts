@@ -1,6 +1,6 @@
 /**
  * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together.
- * Members run the production boot code (boot.ts of @quorate/core). This file simulates the operators and the status
+ * Members run the production boot code (boot.ts of @quorate/replica). This file simulates the operators and the status
  * queries between members.
  */
 import type {
@@ -10,7 +10,7 @@ import type {
   BootstrapMode,
   FoundingMember,
   PeerView,
-} from '@quorate/core';
+} from '@quorate/replica';
 import type { Incarnation } from './incarnation.js';
 import type { BootstrapStrategy, MemberHandle, PeerQueryStep } from './interfaces.js';
 import type { SeededRandom, Stream } from './random.js';

@@ -1,7 +1,7 @@
 /** The state of one member process, from start to exit. Each restart creates a new Incarnation object. */
 
-import type { Driver, Replica } from '@quorate/core';
 import type { MemberId } from '@quorate/raft';
+import type { Driver, Replica } from '@quorate/replica';
 import type { MemoryEndpoint } from '@quorate/transport/virtual';
 import type { FrameInbox } from './inbox.js';
 

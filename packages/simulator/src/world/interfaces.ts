@@ -1,4 +1,7 @@
 /** Interfaces between the simulation (World) and its members, one for each direction. */
+
+import type { PeerAddress } from '@quorate/io';
+import type { MemoryDisk } from '@quorate/io/virtual';
 import type {
   AddRequest,
   AdminResponse,
@@ -8,10 +11,8 @@ import type {
   ConnectingPeer,
   Driver,
   Replica,
-} from '@quorate/core';
-import type { PeerAddress } from '@quorate/io';
-import type { MemoryDisk } from '@quorate/io/virtual';
-import type { Platform } from '@quorate/store';
+} from '@quorate/replica';
+import type { Platform } from '@quorate/state-machine';
 import type { MemoryNetwork } from '@quorate/transport/virtual';
 import type { ClusterRules } from '../checks/cluster-rules.js';
 import type { EventLog } from './event-log.js';

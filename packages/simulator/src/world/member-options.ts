@@ -1,6 +1,6 @@
 /** Options of simulated members. */
 
-import type { ReplicaOptions } from '@quorate/core';
+import type { ReplicaOptions } from '@quorate/replica';
 import type { Identity } from '@quorate/wal';
 import type { Scenario } from './scenario.js';
 

@@ -12,6 +12,9 @@
  * stopped at the crash.
  */
 
+import type { NetworkInput, PeerChannel } from '@quorate/io';
+import type { MemoryDisk } from '@quorate/io/virtual';
+import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import {
   type AdminOperation,
   type AdminResponse,
@@ -23,11 +26,8 @@ import {
   type Replica,
   type Result,
   wireDriver,
-} from '@quorate/core';
-import type { NetworkInput, PeerChannel } from '@quorate/io';
-import type { MemoryDisk } from '@quorate/io/virtual';
-import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
-import type { Response } from '@quorate/store';
+} from '@quorate/replica';
+import type { Response } from '@quorate/state-machine';
 import { gatedInput } from '@quorate/transport/virtual';
 import type { WalError } from '@quorate/wal';
 import { require, Violation } from '../checks/violation.js';

@@ -1,6 +1,6 @@
 /**
  * Simulates how a member looks up its peers' addresses when it hears from no leader, like member/peer-finder.ts
- * of @quorate/replica.
+ * of @quorate/member.
  */
 import type { Incarnation } from './incarnation.js';
 import type { MemberEnvironment, MemberHandle } from './interfaces.js';

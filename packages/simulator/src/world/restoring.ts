@@ -5,10 +5,10 @@
  * starting the cluster, they restore every member again whose cluster id differs from the first member's.
  */
 
-import { initialMemberRecord, restoredState, StateMachine, writeRestoredDirectory } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import type { MemoryDisk } from '@quorate/io/virtual';
-import { idsOf, restoredToken, type StaticIds } from '@quorate/replica/internal';
+import { idsOf, restoredToken, type StaticIds } from '@quorate/member/internal';
+import { initialMemberRecord, restoredState, StateMachine, writeRestoredDirectory } from '@quorate/replica';
 import { require } from '../checks/violation.js';
 import type { Stream } from './random.js';
 import type { Scenario } from './scenario.js';

@@ -1,5 +1,5 @@
 /**
- * Runs a member's startup sequence, like member/start/start.ts of @quorate/replica, and simulates the operator's
+ * Runs a member's startup sequence, like member/start/start.ts of @quorate/member, and simulates the operator's
  * response if startup is refused.
  */
 import {
@@ -13,7 +13,7 @@ import {
   type JoinStepResult,
   runBoot,
   StartRefused,
-} from '@quorate/core';
+} from '@quorate/replica';
 import { WalError } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from './bootstrap.js';
 import type { Incarnation } from './incarnation.js';

@@ -8,7 +8,7 @@
  *   route stalled   a write still waits at a member that the home has long ceased to name as its leader
  */
 import { type FoundLeader, LeaderRoute } from '@quorate/api/internal';
-import { encodeCommand, putOf } from '@quorate/store';
+import { encodeCommand, putOf } from '@quorate/state-machine';
 import { Violation } from '../../src/checks/violation.js';
 import { ProcessClock } from '../../src/recipes/process-clock.js';
 import { recipeScenarioOf, runWithAsyncWorkload } from '../../src/recipes/run.js';

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { openStandalone } from '@quorate/replica';
+import { openStandalone } from '@quorate/member';
 import { expressPage } from '@quorate/server/page';
 import { TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@quorate/client';
-import { type JoinResult, open as openMember } from '@quorate/replica';
+import { type JoinResult, open as openMember } from '@quorate/member';
 import { expressPage } from '@quorate/server/page';
 import { type ProcessCluster, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';

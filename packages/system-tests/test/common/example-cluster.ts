@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
 import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { MemberInfo, MemberStatus } from '@quorate/member';
 import { judgeHistory, readHistory } from '@quorate/simulator';
 import {
   ConditionTimeout,

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { createAdapter, createEmitter } from '@quorate/adapters/socket.io';
 import { type Lock, onAbort, type Store, type StoreError } from '@quorate/api';
-import { createAdapter, createEmitter } from '@quorate/integrations/socket.io';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { Server } from 'socket.io';
 import { io as connectSocket } from 'socket.io-client';

@@ -6,7 +6,7 @@ import path from 'node:path';
 import type { Store } from '@quorate/api';
 import { type ClientStore, connect } from '@quorate/client';
 import { type MemberStore, open, parseConfig, type RunningServer, restore, startServer } from '@quorate/library';
-import type { RestoredMember } from '@quorate/replica';
+import type { RestoredMember } from '@quorate/member';
 import { freePorts, TestCa, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 

@@ -10,7 +10,7 @@ import { serialize } from 'node:v8';
 import { runCli } from '@quorate/cli/program';
 import { loadMemberModules } from '@quorate/cli/serve/open-member';
 import { Client, ClientStore } from '@quorate/client';
-import { type Member, openStandalone } from '@quorate/replica';
+import { type Member, openStandalone } from '@quorate/member';
 import { SeededRandom } from '@quorate/simulator';
 import { isUserCodeError } from '@quorate/testkit';
 import { Caller, type Journal } from './caller.js';

@@ -3,8 +3,8 @@
  * response rules out the states that contradict it.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
-import type { Command } from '@quorate/replica';
-import { StoreModel } from '@quorate/store/reference/store-model';
+import type { Command } from '@quorate/member';
+import { StoreModel } from '@quorate/state-machine/reference/store-model';
 import type { End, Told } from './writes.js';
 
 interface Possible {

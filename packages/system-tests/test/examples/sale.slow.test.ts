@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Queue, type Store, StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { HOUR_MS, hang, imported, MINUTE_MS, SEED, sleep, threeMembers, upTo } from './support.js';
 
 interface Order {

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import type { Queue, Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { HOUR_MS, hang, imported, MINUTE_MS, SEED, sleep, threeMembers, upTo } from './support.js';
 
 type Post = (url: string, event: number, signal: AbortSignal) => Promise<unknown>;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import type { ClientStore } from '@quorate/client';
-import type { MemberStore } from '@quorate/replica';
+import type { MemberStore } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type Change, DATA, enter, type Plan } from './ways-in.js';
 

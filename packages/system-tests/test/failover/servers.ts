@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
 import { Client, type ClientOptions } from '@quorate/client';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { sendRequest } from '@quorate/testkit/processes/http-call';

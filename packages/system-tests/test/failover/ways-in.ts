@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Store } from '@quorate/api';
 import type * as Library from '@quorate/client';
 import type { ClientOptions, Lock } from '@quorate/client';
-import type { ClusterOptions } from '@quorate/replica';
+import type { ClusterOptions } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import type { Cell } from './table.js';
 

@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { bringAllBack, startCluster, underLoad } from '../common/support.js';
 

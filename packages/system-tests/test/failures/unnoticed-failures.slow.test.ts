@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { VERSIONS } from '@quorate/transport/wire';
 import { Counters } from '../common/counters.js';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { ExampleCluster, MAY_MOUNT, NAMES, Page, WITH_SHELL } from '../common/example-cluster.js';
 
 /** The state that every member must have after each step. */

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '@quorate/client';
-import { type MemberStatus, open } from '@quorate/replica';
+import { type MemberStatus, open } from '@quorate/member';
 import {
   EtcdServers,
   ProcessCluster,
@@ -159,7 +159,7 @@ describe('recovery after losing every disk', { skip: SKIP_WITHOUT_S3 }, () => {
   it('an embedded member restores its data and resumes backups', async (t) => {
     const backup = { url: server.url('embedded'), keyFile, intervalMs: 200, s3: server.s3 };
     const options = { dir: path.join(root, 'embedded'), backup, restore: 'if-empty' } as const;
-    const library = import.meta.resolve('@quorate/replica');
+    const library = import.meta.resolve('@quorate/member');
     const command = [
       ...SHORT_LIVED_NODE,
       '--input-type=module',

@@ -10,7 +10,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type ClientStore, connect, type Queue } from '@quorate/client';
 import { systemWallClock } from '@quorate/io/node';
-import { type MemberStore, open } from '@quorate/replica';
+import { type MemberStore, open } from '@quorate/member';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { unpack } from '@quorate/testkit/releases/frozen';
 import { momentOf, ROOT_USER, type StateAtRevision } from '@quorate/testkit/releases/state';

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/frozen';

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Client } from '@quorate/client';
-import { open } from '@quorate/replica';
+import { open } from '@quorate/member';
 import { EtcdServers, freePorts, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient } from '@quorate/testkit/servers/page-calls';

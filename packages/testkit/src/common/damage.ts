@@ -1,7 +1,7 @@
 /** Damages a member's data as failing hardware would: one bit at a time. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
-import { type Member } from '@quorate/replica';
+import { type Member } from '@quorate/member';
 
 /** Flips a bit of the byte at `offset`, in place, so that a running member may go on writing to the file. */
 export function flipBitAt(file: string, offset: number): void {

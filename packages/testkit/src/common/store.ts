@@ -11,9 +11,9 @@ import type {
   Response,
   TxnOperation,
   WriteLimits,
-} from '@quorate/store';
-import { type FrozenStore, putOf, rangeOf, Store, type StoreOptions } from '@quorate/store';
-import { showKeyValue } from '@quorate/store/reference/model-format';
+} from '@quorate/state-machine';
+import { type FrozenStore, putOf, rangeOf, Store, type StoreOptions } from '@quorate/state-machine';
+import { showKeyValue } from '@quorate/state-machine/reference/model-format';
 
 export const platform: Platform = {
   crc32: (bytes, seed) => crc32(bytes, seed),

@@ -11,8 +11,8 @@ import {
   type TestWorld,
   testWorld,
   UserDoor,
-} from '@quorate/replica/serving';
-import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/store';
+} from '@quorate/member/serving';
+import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/state-machine';
 
 const USER = 'anna';
 

@@ -17,7 +17,7 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { CONDITION_TIMEOUT_MS, STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
 import { ProcessMember, removeFolderOnExit, removeTemporaryFolder } from './process-member.js';

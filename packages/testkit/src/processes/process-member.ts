@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import type { MemberStatus } from '@quorate/replica';
+import type { MemberStatus } from '@quorate/member';
 import { waitUntil } from '../common/waiting.js';
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 

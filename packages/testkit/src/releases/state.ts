@@ -3,7 +3,7 @@
  * was frozen.
  */
 import type { ClientStore } from '@quorate/client';
-import type { MemberStore } from '@quorate/replica';
+import type { MemberStore } from '@quorate/member';
 
 export interface RecordedState {
   /** Each key's value in Base64, revisions, version and lease. */

@@ -3,7 +3,7 @@
  * unknown outcome, overload or slow calls.
  */
 
-import type { GetOptions } from '@quorate/replica';
+import type { GetOptions } from '@quorate/member';
 import {
   type AddByUrls,
   type Bytes,
@@ -21,9 +21,9 @@ import {
   type MemberStatus,
   openStandalone,
   StoreError,
-} from '@quorate/replica';
-import type { ServedKv } from '@quorate/replica/serving';
-import { servedKvThrough } from '@quorate/replica/serving';
+} from '@quorate/member';
+import type { ServedKv } from '@quorate/member/serving';
+import { servedKvThrough } from '@quorate/member/serving';
 
 export type FailureMode = 'none' | 'no-leader' | 'outcome-unknown' | 'busy' | 'slow' | 'fault';
 

@@ -10,7 +10,7 @@ import { after, type TestContext, type TestOptions, test } from 'node:test';
 import type { CliIo } from '@quorate/cli/common/io';
 import { Client, type ClientOptions } from '@quorate/client';
 import { makeCertificate } from '@quorate/io/tls';
-import type { MemberDoor } from '@quorate/replica';
+import type { MemberDoor } from '@quorate/member';
 import { type HttpTlsOptions, ServerTls } from '@quorate/server/internal';
 import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD } from '../index.js';
 import { CHEAP_HASH, PASSWORD } from './auth-server.js';

@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
-import { type MemberStore, openStandalone } from '@quorate/replica';
+import { type MemberStore, openStandalone } from '@quorate/member';
 import { createLog, parseConfig } from '@quorate/server';
 import { toStoredName } from '@quorate/server/internal';
 import { startServer } from '@quorate/server/running';

@@ -8,7 +8,7 @@
  */
 
 import { readU32, writeU32 } from '@quorate/common/integers';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 import type { QueuedFrame } from './frame-queue.js';
 
 export const FRAME_HEADER_BYTES = 8;

@@ -8,7 +8,7 @@
 
 import type { ByteReader } from '@quorate/common/byte-reader';
 import type { ConfigState, Entry, MemberId, SnapshotMetadata } from '@quorate/raft';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 import {
   ACK_STATUSES,
   ENTRY_CONFIG_BIT,

@@ -10,7 +10,7 @@
  * blocks stay valid.
  */
 import type { AppendMessage, ConfigState, Entry } from '@quorate/raft';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 import {
   ACK_STATUSES,
   ENTRY_CONFIG_BIT,

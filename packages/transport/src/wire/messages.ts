@@ -83,7 +83,7 @@ export type PriorityMessage =
   /** `index` is the last entry that the sender has both applied and written to its disk. */
   | { readonly kind: 'priority'; readonly priority: number; readonly isWilling: boolean; readonly index: number };
 
-/** Where a member's state comes from (core/src/members/origin.ts). */
+/** Where a member's state comes from (replica/src/members/origin.ts). */
 export interface Origin {
   /** Ids of the members that the state was copied from, directly or through other copies. */
   readonly sources: readonly number[];

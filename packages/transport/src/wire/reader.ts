@@ -3,7 +3,7 @@
  * arrives.
  */
 import { ByteReader, type FormatErrors } from '@quorate/common/byte-reader';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 import { WireError } from './error.js';
 
 const ERRORS: FormatErrors = {

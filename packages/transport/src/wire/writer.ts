@@ -7,7 +7,7 @@
  */
 
 import { VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 
 /** Size of each shared output buffer (slab). A larger buffer is allocated if one frame's fields need more room. */
 const SLAB_BYTES = 16 * 1024;

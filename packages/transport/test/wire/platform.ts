@@ -4,6 +4,6 @@
  */
 
 import { nodePlatform } from '@quorate/io/node';
-import type { Platform } from '@quorate/store';
+import type { Platform } from '@quorate/state-machine';
 
 export const platform: Platform = { ...nodePlatform, allocate: (bytes) => new Uint8Array(bytes).fill(0xdb) };

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Queue } from '@quorate/api';
-import { TestStore, testStore } from '@quorate/replica/test-store';
+import { TestStore, testStore } from '@quorate/member/test-store';
 import { userWorld } from '@quorate/testkit';
 
 test("a handler's context can be passed as call options", async () => {

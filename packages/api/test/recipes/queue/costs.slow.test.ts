@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, type StoreError, when } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 import { MODES, openClients, openMember } from '../../stores.js';

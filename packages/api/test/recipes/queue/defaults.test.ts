@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
 import { hashOf } from '../../../src/recipes/queue/order-keys.js';
 import { PAGE_JOBS } from './short-pages.js';

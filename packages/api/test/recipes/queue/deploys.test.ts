@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, op, Store, StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 const wait = (store: Store, ms: number) => new Promise<void>((resolve) => void store.clock.after(ms, resolve));
 

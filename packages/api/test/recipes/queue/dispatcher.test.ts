@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 test('idle workers receive jobs in turn instead of competing for each job', async (t) => {

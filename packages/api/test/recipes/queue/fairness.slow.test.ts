@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { JobError, type NewJob, op, Store } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 function many<Value>(length: number, job: NewJob<Value>): NewJob<Value>[] {

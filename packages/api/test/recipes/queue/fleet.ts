@@ -1,6 +1,6 @@
 /** Processes of a test store whose workers share a dispatcher, as the clients of one member do. */
 import { Store } from '@quorate/api';
-import type { TestStore } from '@quorate/replica/test-store';
+import type { TestStore } from '@quorate/member/test-store';
 import { dispatchLocally } from '../../../src/recipes/queue/dispatch/dispatcher.js';
 import type { Backend, DispatchWorker } from '../../../src/store/backend.js';
 

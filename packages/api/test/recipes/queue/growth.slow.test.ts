@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { open } from '@quorate/library/sharing/open';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 
 async function sizeOf(store: Store): Promise<readonly [keys: number, leases: number]> {

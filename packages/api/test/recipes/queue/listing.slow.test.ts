@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { type JobState, type NewJob, Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QueueKeys } from '../../../src/recipes/queue/keys.js';
 import { frontOf, idsOf } from '../../../src/recipes/queue/listing.js';
 import { fillQueue, meter } from './random-queues.js';

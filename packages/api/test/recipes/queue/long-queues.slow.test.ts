@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, op, Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';
 

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
 import { type JobState, op, type Queue, Store } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { addUser, openClients, openMember, STORES } from '../../stores.js';
 import { keysLeft } from './parts.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { JobState } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 test('retrying jobs in the order returned by failed() preserves their order within the group', async () => {
   await using store = testStore();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { op, STORE_CLOSED, Store, StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 const LOST = new StoreError('unavailable', 'unknown', 'the connection was lost');
 const AWAY = new StoreError('unavailable', 'rejected', 'no endpoint can be reached');

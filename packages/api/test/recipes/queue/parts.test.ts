@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Operation, op, type Queue, type Store, when } from '@quorate/api';
-import { TestStore, testStore } from '@quorate/replica/test-store';
+import { TestStore, testStore } from '@quorate/member/test-store';
 import { userWorld } from '@quorate/testkit';
 import { wait } from './fleet.js';
 import { keysLeft, prepareAll } from './parts.js';

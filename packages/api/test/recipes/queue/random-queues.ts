@@ -1,7 +1,7 @@
 /** Fills a queue with jobs of every kind, from a seed, and counts what a store is asked. */
 import type { TestContext } from 'node:test';
 import { JobError, type NewJob, Store } from '@quorate/api';
-import type { TestStore } from '@quorate/replica/test-store';
+import type { TestStore } from '@quorate/member/test-store';
 
 /** Adds about 200 jobs to the queue `q`, and may let a worker run some of them. The queue is paused afterwards. */
 export async function fillQueue(store: TestStore): Promise<void> {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Completion, JobError, op, type StoreError } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 
 test('a handler that exceeds its time limit loses its concurrency slot and can no longer write', async () => {
   const store = testStore();

@@ -1,7 +1,7 @@
 /** Tests the stack traces that failed jobs keep. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { openMember } from '../../stores.js';
 
 function render(message: string): never {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { JobState } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
+import { testStore } from '@quorate/member/test-store';
 import { QueueKeys } from '../../../src/recipes/queue/keys.js';
 import { windowOf } from '../../../src/recipes/queue/windows.js';
 

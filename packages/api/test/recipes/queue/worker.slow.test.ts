@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type FailedAttempt, op, Store, StoreError } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { type TestStore, testStore } from '@quorate/member/test-store';
 
 function sleep(store: Store, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));

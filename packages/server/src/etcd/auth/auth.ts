@@ -5,8 +5,8 @@
 
 import { LOCKED_HASH } from '@quorate/io/passwords';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
-import { grantOf } from '@quorate/store/auth/cluster-permissions';
+import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/state-machine';
+import { grantOf } from '@quorate/state-machine/auth/cluster-permissions';
 import { type Callers, fromStoredName, toStoredName } from '../../auth/callers.js';
 import { newTokenKey } from '../../auth/signed-tokens.js';
 import type { EtcdDependencies } from '../common/dependencies.js';

@@ -1,5 +1,6 @@
 /** Implements etcd's Cluster service, which manages membership ([E33] to [E35]). */
 
+import { type MemberInfo, StoreError } from '@quorate/member';
 import {
   GRPC_CODES,
   type Member,
@@ -13,7 +14,6 @@ import {
   type MemberUpdateResponse,
   SERVICES,
 } from '@quorate/proto';
-import { type MemberInfo, StoreError } from '@quorate/replica';
 import { NO_PEER_PORT_MESSAGE } from '../../common/problems.js';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { errorFailure } from '../common/errors.js';

@@ -2,7 +2,7 @@
  * Records call durations for several etcd metrics that have different bucket bounds. One histogram with the union of
  * all those bounds serves every metric without loss of precision.
  */
-import type { HistogramSnapshot } from '@quorate/replica';
+import type { HistogramSnapshot } from '@quorate/member';
 
 function exponentialBuckets(first: number, length: number): readonly number[] {
   return Array.from({ length }, (_, i) => first * 2 ** i);

@@ -1,13 +1,13 @@
 /** Translates errors of the member and its store into etcd's errors [E44]. */
 
+import type { MemberErrorCode } from '@quorate/member/serving';
+import { isMemberError } from '@quorate/member/serving';
 import { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES, MessageTooLargeError } from '@quorate/proto';
 import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 import { UPDATE_REFUSALS, type UpdateRefusal } from '@quorate/proto/updates';
-import type { MemberErrorCode } from '@quorate/replica/serving';
-import { isMemberError } from '@quorate/replica/serving';
-import type { StoreErrorCode } from '@quorate/store';
+import type { StoreErrorCode } from '@quorate/state-machine';
 import type { Reply, RpcFailure } from './service.js';
 
 const FAILURES: Readonly<Record<EtcdErrorName, RpcFailure>> = Object.fromEntries(

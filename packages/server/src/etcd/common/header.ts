@@ -1,8 +1,8 @@
 /** The header of every response: cluster, member, revision and term. */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
+import type { MemberDoor } from '@quorate/member';
 import { ResponseHeader } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
 
 /** Creates response headers. Caches the cluster id and member id as 64-bit integers. */
 export class Headers {

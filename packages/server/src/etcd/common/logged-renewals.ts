@@ -2,7 +2,7 @@
  * Caches the lease renewals that recently went through the Raft log (lease/renewals.ts). All callers share the cache,
  * because an idle caller's own cache would never be pruned.
  */
-import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/store';
+import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/state-machine';
 
 /**
  * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine

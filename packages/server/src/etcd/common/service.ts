@@ -8,7 +8,7 @@
 import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { FINAL_TRAILER, type WireRequestId } from '@quorate/proto/request-ids';
-import type { LongResponse } from '@quorate/store';
+import type { LongResponse } from '@quorate/state-machine';
 import type { Requester } from '../../auth/callers.js';
 import type { Reservation } from '../../budget/reservation.js';
 

@@ -7,6 +7,7 @@
  * [E6] [E9] [E10].
  */
 
+import { type LeaseIdGenerator, requests, sharedLeaseIds } from '@quorate/member/serving';
 import type {
   Compare as CompareMessage,
   DeleteRangeRequest,
@@ -22,7 +23,6 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '@quorate/proto';
-import { type LeaseIdGenerator, requests, sharedLeaseIds } from '@quorate/replica/serving';
 import type {
   Compare,
   DeleteOperation,
@@ -37,12 +37,12 @@ import type {
   RangeResponse as StoreRangeResponse,
   TxnResponse as StoreTxnResponse,
   TxnOperation,
-} from '@quorate/store';
-import { withExclusionPrefixes } from '@quorate/store';
+} from '@quorate/state-machine';
+import { withExclusionPrefixes } from '@quorate/state-machine';
 import { etcdFailure, invalidArgument } from './errors.js';
 import type { RpcFailure } from './service.js';
 
-export { keyOf, rangeEndOf, safeInteger } from '@quorate/replica/serving';
+export { keyOf, rangeEndOf, safeInteger } from '@quorate/member/serving';
 
 /**
  * An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it

@@ -1,11 +1,11 @@
 /** Executes the write of a call that may have a request id (docs/internals/decisions/client-sessions.md). */
 
-import type { LongListener } from '@quorate/core';
+import { uncheckedStoreOf } from '@quorate/member/serving';
 import { GRPC_CODES } from '@quorate/proto';
 import { sessionLostMessage, type WireRequestId } from '@quorate/proto/request-ids';
-import { uncheckedStoreOf } from '@quorate/replica/serving';
-import { type Command, type Response } from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
+import type { LongListener } from '@quorate/replica';
+import { type Command, type Response } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
 import type { EtcdDependencies } from './dependencies.js';
 import { storeFailure, writeFailure } from './errors.js';
 import type { CallContext, Reply, RpcFailure } from './service.js';

@@ -17,7 +17,7 @@
  * - A winning call writes the key again before it responds, if another call wrote the key meanwhile. This protects the
  *   original call when the retry is cancelled.
  */
-import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/store';
+import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/state-machine';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
 import type { CallContext, Reply, RpcFailure } from '../common/service.js';

@@ -9,9 +9,10 @@
  * Store and cluster errors keep their message but get the gRPC code Unknown. This matches etcd, whose services call an
  * internal client that drops the original code [E44].
  */
+
+import type { Watcher } from '@quorate/member';
+import { randomLeaseId } from '@quorate/member/serving';
 import { GRPC_CODES } from '@quorate/proto';
-import type { Watcher } from '@quorate/replica';
-import { randomLeaseId } from '@quorate/replica/serving';
 import {
   type Compare,
   type Key,
@@ -22,7 +23,7 @@ import {
   type RangeOperation,
   rangeOf,
   type TxnResponse,
-} from '@quorate/store';
+} from '@quorate/state-machine';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { Reply, RpcFailure } from '../common/service.js';

@@ -10,7 +10,7 @@ import {
   type ResignResponse,
   SERVICES,
 } from '@quorate/proto';
-import { type Key, type LeaseId, putOf, type TxnResponse } from '@quorate/store';
+import { type Key, type LeaseId, putOf, type TxnResponse } from '@quorate/state-machine';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
 import { type CallContext, type Reply, type ServedMethod, stream, unary } from '../common/service.js';

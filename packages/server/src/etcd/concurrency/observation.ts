@@ -4,9 +4,9 @@
  * short-lived leader.
  */
 
+import type { Watcher } from '@quorate/member';
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
-import type { Watcher } from '@quorate/replica';
-import type { KeyValue, WatchEvent, WatchOptions } from '@quorate/store';
+import type { KeyValue, WatchEvent, WatchOptions } from '@quorate/state-machine';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';

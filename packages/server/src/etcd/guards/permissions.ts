@@ -5,7 +5,6 @@
  * docs/operating/users.md documents the same permissions.
  */
 
-import type { CallPurpose } from '@quorate/core';
 import type {
   AlarmRequest,
   AuthRoleGetRequest,
@@ -15,7 +14,8 @@ import type {
   LeaseTimeToLiveRequest,
   RangeRequest,
 } from '@quorate/proto';
-import type { AccessRequest } from '@quorate/store';
+import type { CallPurpose } from '@quorate/replica';
+import type { AccessRequest } from '@quorate/state-machine';
 import { toStoredName } from '../../auth/callers.js';
 import { keyOf, rangeEndOf } from '../common/translate.js';
 import { candidatePrefix, candidateRangeEnd } from '../concurrency/candidates.js';

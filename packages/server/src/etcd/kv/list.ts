@@ -1,6 +1,6 @@
 /** Holds the memory of a response that is sent in slices, and ends the response if it takes too much. */
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
-import type { LongResponse, RangeWalk, Response } from '@quorate/store';
+import type { LongResponse, RangeWalk, Response } from '@quorate/state-machine';
 import { messageTooLarge } from '../common/errors.js';
 import type { ListResponse, RpcFailure } from '../common/service.js';
 import type { SortReservation } from '../common/sorted-lists.js';

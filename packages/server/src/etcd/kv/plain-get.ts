@@ -14,7 +14,7 @@
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { nodePlatform } from '@quorate/io/node';
-import type { KeyValue, RangeOperation, RangeResponse } from '@quorate/store';
+import type { KeyValue, RangeOperation, RangeResponse } from '@quorate/state-machine';
 import type { Headers } from '../common/header.js';
 import { type DirectCall, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { rangeMessage } from '../common/translate.js';

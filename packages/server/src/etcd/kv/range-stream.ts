@@ -3,9 +3,10 @@
  * clients expect. Chunks are read only as the client consumes them, so large ranges and slow clients do not starve
  * other calls of time or memory.
  */
+
+import { slicedWork } from '@quorate/member/serving';
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '@quorate/proto';
-import { slicedWork } from '@quorate/replica/serving';
-import { nextSlice, type RangeWalk } from '@quorate/store';
+import { nextSlice, type RangeWalk } from '@quorate/state-machine';
 import type { CallContext, Duplex } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { TOO_SLOW } from './list.js';

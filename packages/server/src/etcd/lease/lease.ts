@@ -1,5 +1,6 @@
 /** Implements etcd's Lease service ([E27] to [E30]). */
 import { turns } from '@quorate/grpc/serving';
+import { randomLeaseId } from '@quorate/member/serving';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
@@ -13,8 +14,7 @@ import {
   type LeaseTimeToLiveResponse,
   SERVICES,
 } from '@quorate/proto';
-import { randomLeaseId } from '@quorate/replica/serving';
-import type { LeaseId } from '@quorate/store';
+import type { LeaseId } from '@quorate/state-machine';
 import { fromStoredName } from '../../auth/callers.js';
 import { COSTS } from '../../budget/budget.js';
 import type { Reservation } from '../../budget/reservation.js';

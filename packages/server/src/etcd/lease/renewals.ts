@@ -15,9 +15,9 @@
  * starts when the member submits the renewal, which is always before the leader timestamps the log entry.
  */
 
-import type { Result } from '@quorate/core';
-import type { LeaseId, Response } from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
+import type { Result } from '@quorate/replica';
+import type { LeaseId, Response } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { type ClockReadings, LoggedRenewals } from '../common/logged-renewals.js';
 

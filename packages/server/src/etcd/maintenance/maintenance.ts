@@ -1,7 +1,7 @@
 /** Implements etcd's Maintenance service. */
 
 import { etcdDatabaseOf } from '@quorate/backup/etcd';
-import { failureToCatchUp } from '@quorate/core';
+import { type StateSnapshot, StoreError } from '@quorate/member';
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -19,9 +19,9 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '@quorate/proto';
-import { type StateSnapshot, StoreError } from '@quorate/replica';
-import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
+import { failureToCatchUp } from '@quorate/replica';
+import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
 import type { EtcdDependencies } from '../common/dependencies.js';

@@ -7,8 +7,8 @@
 
 import { createHash } from 'node:crypto';
 import { paddingAfter } from '@quorate/etcd-files/seal';
+import { type StateSnapshot, StoreError } from '@quorate/member';
 import { GRPC_CODES, type SnapshotRequest, SnapshotResponse, Writer } from '@quorate/proto';
-import { type StateSnapshot, StoreError } from '@quorate/replica';
 import { type CallContext, type Duplex, REFERENCED_BYTES_MIN } from '../common/service.js';
 
 const BLOB_BYTES = 32 * 1024;

@@ -1,9 +1,9 @@
 /** Describes the calls of gRPC and the JSON gateway for the log of slow requests and for `quorate top`. */
 import { INT64_BYTES, readVarint, varintBytes } from '@quorate/common/integers';
 import { nodePlatform } from '@quorate/io/node';
+import type { Phases, RequestKind } from '@quorate/member/serving';
 import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
-import type { Phases, RequestKind } from '@quorate/replica/serving';
-import { hasTimestamp, PLAIN_PUT_HEAD } from '@quorate/store';
+import { hasTimestamp, PLAIN_PUT_HEAD } from '@quorate/state-machine';
 import { NAME_BYTES_MAX, type Traffic, type TrafficSource } from '../../traffic/traffic.js';
 import { authorizationOf, type CallContext } from '../common/service.js';
 

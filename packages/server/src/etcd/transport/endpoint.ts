@@ -6,9 +6,9 @@
 import type { Socket } from 'node:net';
 import { type GrpcServer, type HealthMethod, type HealthObserver, HealthService, ServingStatus } from '@quorate/grpc';
 import type { HttpHandler } from '@quorate/grpc/serving';
+import type { Member } from '@quorate/member';
+import { type ServedDoor, type StoreRights, servedDoor } from '@quorate/member/serving';
 import type { MethodKind } from '@quorate/proto';
-import type { Member } from '@quorate/replica';
-import { type ServedDoor, type StoreRights, servedDoor } from '@quorate/replica/serving';
 import { readDirectly } from '@quorate/transport/tcp';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import type { Budget } from '../../budget/budget.js';

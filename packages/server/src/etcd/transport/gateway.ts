@@ -8,6 +8,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
+import { slicedWork } from '@quorate/member/serving';
 import {
   type Codec,
   type DecodeLimits,
@@ -20,8 +21,7 @@ import {
 } from '@quorate/proto';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { type JsonPart, jsonPartLength, TooManyPartsError } from '@quorate/proto/serving';
-import { slicedWork } from '@quorate/replica/serving';
-import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/store';
+import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/state-machine';
 import { readBody } from '../../http/request-body.js';
 import { reservationOf } from '../../http/reservations.js';
 import { encodingFailed, STARTING } from '../common/errors.js';

@@ -9,9 +9,9 @@
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { nodePlatform } from '@quorate/io/node';
+import { slicedWork } from '@quorate/member/serving';
 import { RangeResponse } from '@quorate/proto';
-import { slicedWork } from '@quorate/replica/serving';
-import { CHEAP_READ_STEPS_MAX, type RangeWalk, SLICE_STEPS } from '@quorate/store';
+import { CHEAP_READ_STEPS_MAX, type RangeWalk, SLICE_STEPS } from '@quorate/state-machine';
 import { type ListResponse, type RpcFailure, trailersOf } from '../common/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';

@@ -11,7 +11,7 @@ import {
   TxnResponse,
   Writer,
 } from '@quorate/proto';
-import { hasPostponedReads, type RangeWalk, type Response } from '@quorate/store';
+import { hasPostponedReads, type RangeWalk, type Response } from '@quorate/state-machine';
 import { type ListResponse, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { responseOp } from '../common/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';

@@ -6,10 +6,10 @@
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
  */
 import type { ServerResponse } from 'node:http';
+import { slicedWork } from '@quorate/member/serving';
 import { DeleteRangeResponse, type MessageInit, RangeResponse, type ResponseHeader, TxnResponse } from '@quorate/proto';
 import type { JsonPart } from '@quorate/proto/serving';
-import { slicedWork } from '@quorate/replica/serving';
-import { hasPostponedReads, nextSlice, type RangeWalk, type Response } from '@quorate/store';
+import { hasPostponedReads, nextSlice, type RangeWalk, type Response } from '@quorate/state-machine';
 import type { ListResponse } from '../common/service.js';
 import { keyValueMessage, responseOp } from '../common/translate.js';
 import type { JsonSender } from './json-sender.js';

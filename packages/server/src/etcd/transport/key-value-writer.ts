@@ -4,7 +4,7 @@
  */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import type { RangeWalk } from '@quorate/store';
+import type { RangeWalk } from '@quorate/state-machine';
 
 /** Tags of RangeResponse.kvs and DeleteRangeResponse.prev_kvs. */
 export const KVS = 0x12;

@@ -5,10 +5,10 @@
  */
 import type { Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
-import { COMMAND_BYTES_MAX } from '@quorate/core';
 import type { GrpcServer } from '@quorate/grpc';
-import type { Member } from '@quorate/replica';
-import { privilegedDoor } from '@quorate/replica/serving';
+import type { Member } from '@quorate/member';
+import { privilegedDoor } from '@quorate/member/serving';
+import { COMMAND_BYTES_MAX } from '@quorate/replica';
 import { readDirectly } from '@quorate/transport/tcp';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { Headers } from '../common/header.js';

@@ -1,6 +1,6 @@
 /** Encodes watch events in etcd's protobuf format. */
 import { type Event, WatchResponse, Writer } from '@quorate/proto';
-import type { WatchEvent } from '@quorate/store';
+import type { WatchEvent } from '@quorate/state-machine';
 import { type EncodedSlice, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { keyBytes, keyValueMessage } from '../common/translate.js';
 

@@ -6,7 +6,7 @@
  * All streams share one timer, because a member may have ten thousand of them.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { StoreReader } from '@quorate/replica';
+import type { StoreReader } from '@quorate/member';
 
 const PROGRESS_CHECK_MS = 1_000;
 /** Number of streams that are notified per event loop iteration. */

@@ -8,9 +8,9 @@
  * immediately.
  */
 
+import type { Watcher, WatchSink } from '@quorate/member';
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
-import type { Watcher, WatchSink } from '@quorate/replica';
-import type { AuthState, KeyRange, WatchEvent, WatchOptions } from '@quorate/store';
+import type { AuthState, KeyRange, WatchEvent, WatchOptions } from '@quorate/state-machine';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure } from '../common/service.js';

@@ -2,7 +2,7 @@
  * Builds and connects the parts of a server that serve clients: HTTP API, etcd's services, web page, budget and
  * metrics.
  */
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import { budgetUserLookup } from '../../auth/budget-users.js';
 import { Budget } from '../../budget/budget.js';
 import { VERSION_BODY } from '../../common/version.js';

@@ -6,7 +6,7 @@
  * responding to any remaining requests.
  */
 import { waitAtMost } from '@quorate/io/node';
-import type { Member } from '@quorate/replica';
+import type { Member } from '@quorate/member';
 import { errorFields } from '../../common/error-fields.js';
 import type { Config } from '../../config/settings.js';
 import type { EtcdEndpoint } from '../../etcd/transport/endpoint.js';

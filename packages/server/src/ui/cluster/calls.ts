@@ -2,7 +2,7 @@
  * The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, with
  * the same checks.
  */
-import type { Cluster } from '@quorate/replica';
+import type { Cluster } from '@quorate/member';
 import type { ClusterCalls } from '@quorate/ui/protocol/cluster';
 import type { EmptyObject } from '@quorate/ui/protocol/common';
 import { memberIdText } from '../../common/member-id.js';

@@ -1,5 +1,5 @@
 /** Formats the members' events as messages for the web page. */
-import type { JournalEventData } from '@quorate/replica/serving';
+import type { JournalEventData } from '@quorate/member/serving';
 import type { ClusterEvent } from '@quorate/ui/protocol/cluster';
 import type { MemberEvent, PollRound } from './report-poller.js';
 

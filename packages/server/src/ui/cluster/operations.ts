@@ -2,8 +2,8 @@
  * Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that
  * they show.
  */
-import type { BackupStatus, CheckStatus, MemberStatus } from '@quorate/replica';
-import type { SlowRequest } from '@quorate/replica/serving';
+import type { BackupStatus, CheckStatus, MemberStatus } from '@quorate/member';
+import type { SlowRequest } from '@quorate/member/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
 import { backupProblems, isFirstStart, redactLocation } from '../../common/backup-problems.js';

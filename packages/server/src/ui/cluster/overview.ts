@@ -2,7 +2,7 @@
  * Turns one round of reports into the overview that every user may see. It shows no more than `/cluster/status` and
  * `/metrics` do.
  */
-import type { MemberReport } from '@quorate/replica/serving';
+import type { MemberReport } from '@quorate/member/serving';
 import type { MemberStats, MemberView, Overview } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { lagOf } from '../../common/problems.js';

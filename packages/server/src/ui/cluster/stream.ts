@@ -3,7 +3,7 @@
  * them.
  */
 import { hash } from 'node:crypto';
-import { type AccessRequest, type AuthState, EVERY_KEY_FROM } from '@quorate/store';
+import { type AccessRequest, type AuthState, EVERY_KEY_FROM } from '@quorate/state-machine';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import { toStoredName } from '../../auth/callers.js';
 import type { PageCallContext, SendMessage } from '../common/call.js';

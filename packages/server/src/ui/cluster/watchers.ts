@@ -1,6 +1,6 @@
 /** Lists the watchers that are furthest behind, across all members. */
-import { type ReportedWatcher, WATCHERS_MAX } from '@quorate/replica/serving';
-import { EVERY_KEY_FROM } from '@quorate/store';
+import { type ReportedWatcher, WATCHERS_MAX } from '@quorate/member/serving';
+import { EVERY_KEY_FROM } from '@quorate/state-machine';
 import type { WatcherView } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { jsonKey } from '../common/bytes.js';

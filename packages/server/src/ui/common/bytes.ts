@@ -1,6 +1,6 @@
 /** Converts keys and values for a response. */
 import { isUtf8 } from 'node:buffer';
-import type { Key } from '@quorate/store';
+import type { Key } from '@quorate/state-machine';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 
 /**

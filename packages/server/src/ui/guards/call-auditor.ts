@@ -1,6 +1,6 @@
 /** Writes one call's lines to the audit log: each change as the member executed it, and a refusal. */
 import { StoreError } from '@quorate/api';
-import type { Command, Operation, Response, TxnOperation } from '@quorate/store';
+import type { Command, Operation, Response, TxnOperation } from '@quorate/state-machine';
 import type { Release } from '../../auth/audit.js';
 import { describeBriefly, describeInFull, fieldsOf } from '../../auth/audit-about.js';
 import type { AuditTrail, LineDetails } from '../../auth/audit-trail.js';

@@ -1,7 +1,7 @@
 /** Builds the context through which one call of the web page accesses the member. */
 import { onAbort, Store, systemClock } from '@quorate/api';
-import type { Cluster } from '@quorate/replica';
-import { clusterForCaller, MemberBackend, type ServedDoor } from '@quorate/replica/serving';
+import type { Cluster } from '@quorate/member';
+import { clusterForCaller, MemberBackend, type ServedDoor } from '@quorate/member/serving';
 import type { Callers } from '../../auth/callers.js';
 import { CLUSTER_CHANGES, intercepted } from '../../http-api/audited.js';
 import type { PageCallContext } from '../common/call.js';

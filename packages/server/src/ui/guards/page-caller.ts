@@ -5,8 +5,8 @@
  * Basic credentials are ignored, because a browser sends them by itself, and they may be meant for a proxy.
  */
 import type { IncomingMessage } from 'node:http';
-import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica/serving';
-import { SYSTEM } from '@quorate/store';
+import { type Caller, type ServedDoor, UserDoor } from '@quorate/member/serving';
+import { SYSTEM } from '@quorate/state-machine';
 import { type Callers, fromStoredName, type Requester } from '../../auth/callers.js';
 import { Peer } from '../../http/peer.js';
 import { CallError } from '../common/errors.js';

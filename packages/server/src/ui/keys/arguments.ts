@@ -3,8 +3,8 @@
  * byte.
  */
 import type { Check, FieldChecks } from '@quorate/api/arguments';
-import type { Key } from '@quorate/store';
-import { type Interval, keyInterval, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { Key } from '@quorate/state-machine';
+import { type Interval, keyInterval, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { bytesArgument, checks, keyArgument } from '../common/arguments.js';
 import { invalid } from '../common/errors.js';
 

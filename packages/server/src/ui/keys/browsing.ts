@@ -1,7 +1,7 @@
-/** Runs the store's browsing functions (packages/store/src/browse) so that other requests come first. */
+/** Runs the store's browsing functions (packages/state-machine/src/browse) so that other requests come first. */
 import { setTimeout as rest } from 'node:timers/promises';
-import { slicedWork } from '@quorate/replica/serving';
-import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
+import { slicedWork } from '@quorate/member/serving';
+import type { BrowseView, IncrementalTask } from '@quorate/state-machine/browse/view';
 import type { ReadableRevisions } from '@quorate/ui/protocol/keys';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';

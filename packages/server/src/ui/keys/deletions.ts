@@ -1,7 +1,7 @@
 /** Deletes keys, and says beforehand how much of a deletion an undo could bring back. */
-import type { Compare, Operation } from '@quorate/store';
-import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import { isTombstone, NO_VERSION } from '@quorate/store/keyspace/versions';
+import type { Compare, Operation } from '@quorate/state-machine';
+import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import { isTombstone, NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { type PageCallContext, type PageCallTable, read, write } from '../common/call.js';

@@ -1,11 +1,11 @@
 /** The calls that read the history: who changed what and when, and how two revisions differ. */
-import { rangeOf } from '@quorate/store';
+import { rangeOf } from '@quorate/state-machine';
 import {
   type ChangedRevision,
   changesOfKey,
   changesUnderPrefix,
   compareRevisions,
-} from '@quorate/store/browse/changes';
+} from '@quorate/state-machine/browse/changes';
 import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
 import { revisionAtTime } from '../../common/revision-at-time.js';
 import { checks } from '../common/arguments.js';

@@ -1,10 +1,10 @@
 /** The calls that read keys: folders, their sizes, search, and one key. */
 import type { Check } from '@quorate/api/arguments';
-import { NO_LEASE, rangeOf } from '@quorate/store';
-import { countUnderPrefix, listChildren, measureFolders } from '@quorate/store/browse/folders';
-import { search } from '@quorate/store/browse/search';
-import { keyInterval } from '@quorate/store/keyspace/key-ranges';
-import { NO_VERSION } from '@quorate/store/keyspace/versions';
+import { NO_LEASE, rangeOf } from '@quorate/state-machine';
+import { countUnderPrefix, listChildren, measureFolders } from '@quorate/state-machine/browse/folders';
+import { search } from '@quorate/state-machine/browse/search';
+import { keyInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { KeyDetails, KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { jsonBytes, jsonKey } from '../common/bytes.js';

@@ -3,9 +3,9 @@
  * recipes/queue/copying.ts).
  */
 import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
-import type { Key } from '@quorate/store';
-import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';
-import type { IncrementalTask } from '@quorate/store/browse/view';
+import type { Key } from '@quorate/state-machine';
+import type { Difference, DifferenceVisitor } from '@quorate/state-machine/browse/changes';
+import type { IncrementalTask } from '@quorate/state-machine/browse/view';
 
 /** Visits differences in key order. Returns the key to resume from if the visitor stopped early. */
 type Walk = (from: Key, visitor: DifferenceVisitor) => IncrementalTask<Key | undefined>;

@@ -1,9 +1,9 @@
 /** Decides what a restore does with each key that differs. */
 import { dueMsOf } from '@quorate/api/internal';
-import { type Key, NO_LEASE } from '@quorate/store';
-import type { Difference } from '@quorate/store/browse/changes';
-import type { BrowseView } from '@quorate/store/browse/view';
-import { isTombstone } from '@quorate/store/keyspace/versions';
+import { type Key, NO_LEASE } from '@quorate/state-machine';
+import type { Difference } from '@quorate/state-machine/browse/changes';
+import type { BrowseView } from '@quorate/state-machine/browse/view';
+import { isTombstone } from '@quorate/state-machine/keyspace/versions';
 import type { NewerKeys } from '@quorate/ui/protocol/keys';
 import { hasRecipePrefix, reasonToSkip } from '../../common/undo-rules.js';
 import { jsonKey } from '../common/bytes.js';

@@ -5,8 +5,8 @@
  * the history over its budget would destroy the values of the later steps. The last step may do so, because nothing is
  * read after it.
  */
-import type { KeyValue } from '@quorate/store';
-import type { Difference } from '@quorate/store/browse/changes';
+import type { KeyValue } from '@quorate/state-machine';
+import type { Difference } from '@quorate/state-machine/browse/changes';
 import { TransactionPacker } from '../../common/transaction-packer.js';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';

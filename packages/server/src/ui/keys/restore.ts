@@ -6,10 +6,10 @@
  * one transaction take several steps, each with a call of its own (restore-steps.ts).
  */
 import { ttlMsUntil } from '@quorate/api/internal';
-import { updateOf } from '@quorate/replica/serving';
-import { type Compare, type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
-import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
-import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
+import { updateOf } from '@quorate/member/serving';
+import { type Compare, type Key, NO_LEASE, type Operation, putOf } from '@quorate/state-machine';
+import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/state-machine/browse/changes';
+import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/state-machine/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { type PageCallContext, type PageCallTable, read, write } from '../common/call.js';

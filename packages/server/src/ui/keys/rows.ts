@@ -1,8 +1,8 @@
 /** Turns the store's keys into rows of a response. A row has only the start of a value. */
-import { type Key, type KeyValue, NO_LEASE } from '@quorate/store';
-import type { Difference as StoreDifference } from '@quorate/store/browse/changes';
-import type { Hit as StoreHit } from '@quorate/store/browse/search';
-import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
+import { type Key, type KeyValue, NO_LEASE } from '@quorate/state-machine';
+import type { Difference as StoreDifference } from '@quorate/state-machine/browse/changes';
+import type { Hit as StoreHit } from '@quorate/state-machine/browse/search';
+import type { BrowseView, IncrementalTask } from '@quorate/state-machine/browse/view';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 import type { Difference, KeyRow, SearchHit, ValueSummary } from '@quorate/ui/protocol/keys';
 import { jsonBytes, jsonKey } from '../common/bytes.js';

@@ -1,9 +1,9 @@
 /** Saves a key. Every write of the page is a transaction that fails unless its keys are as the user saw them. */
 
-import { type Result, StoreError, type StoreResponse } from '@quorate/replica';
-import { storeError } from '@quorate/replica/serving';
-import { type Compare, type Key, type Operation, putOf, type TxnResponse } from '@quorate/store';
-import { changesOfKey } from '@quorate/store/browse/changes';
+import { type Result, StoreError, type StoreResponse } from '@quorate/member';
+import { storeError } from '@quorate/member/serving';
+import { type Compare, type Key, type Operation, putOf, type TxnResponse } from '@quorate/state-machine';
+import { changesOfKey } from '@quorate/state-machine/browse/changes';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { type PageCallContext, type PageCallTable, write } from '../common/call.js';

@@ -2,7 +2,7 @@
  * The calls about users and roles. As in etcd's API, a caller without the root role sees only itself and its own roles.
  */
 import type { Check } from '@quorate/api/arguments';
-import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/store';
+import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/state-machine';
 import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';

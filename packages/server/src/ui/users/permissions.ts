@@ -1,8 +1,14 @@
 /** Describes permissions for people, and adds up those of several roles. */
-import type { Permission as Granted, PermissionType } from '@quorate/store';
-import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
-import { RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
-import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { Permission as Granted, PermissionType } from '@quorate/state-machine';
+import { clusterPermissionOf } from '@quorate/state-machine/auth/cluster-permissions';
+import { RESULT_KEY_BYTES_MAX } from '@quorate/state-machine/browse/view';
+import {
+  type Interval,
+  KeyRanges,
+  keyInterval,
+  keyRangeOf,
+  prefixInterval,
+} from '@quorate/state-machine/keyspace/key-ranges';
 import type { Permission, Permissions } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
 

@@ -1,7 +1,7 @@
 /** Uses the store's authorizer to check whether a user may do something, and which of the user's roles grant it. */
-import type { AccessRequest, AuthState, Key, LeaseKeys, User } from '@quorate/store';
-import { Authorizer } from '@quorate/store/auth/authorizer';
-import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { AccessRequest, AuthState, Key, LeaseKeys, User } from '@quorate/state-machine';
+import { Authorizer } from '@quorate/state-machine/auth/authorizer';
+import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import type { AccessVerdict, Action } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
 

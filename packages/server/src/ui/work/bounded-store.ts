@@ -1,6 +1,6 @@
 /** A Store for the pages that show queue and schedule records. It refuses reads that are too large. */
 import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
-import { MemberBackend } from '@quorate/replica/serving';
+import { MemberBackend } from '@quorate/member/serving';
 import { readLimitOf } from '../../common/read-limits.js';
 import type { PageCallContext } from '../common/call.js';
 

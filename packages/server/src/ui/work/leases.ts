@@ -4,13 +4,13 @@
  */
 import { hash } from 'node:crypto';
 import { op, StoreError, when } from '@quorate/api';
-import type { Key, LeaseId } from '@quorate/store';
+import type { Key, LeaseId } from '@quorate/state-machine';
 import {
   type BrowseView,
   BYTES_PER_WORK,
   type IncrementalTask,
   RESULT_KEY_BYTES_MAX,
-} from '@quorate/store/browse/view';
+} from '@quorate/state-machine/browse/view';
 import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonKey } from '../common/bytes.js';
 import type { PageCallContext } from '../common/call.js';

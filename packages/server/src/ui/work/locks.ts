@@ -4,15 +4,15 @@
  * all lock keys, however many other keys there are.
  */
 import { parseParticipant } from '@quorate/api/internal';
-import type { Key, KeyValue, LeaseId } from '@quorate/store';
+import type { Key, KeyValue, LeaseId } from '@quorate/state-machine';
 import {
   type BrowseView,
   BYTES_PER_WORK,
   type IncrementalTask,
   RESULT_KEY_BYTES_MAX,
-} from '@quorate/store/browse/view';
-import { type Interval, keyRangeOf } from '@quorate/store/keyspace/key-ranges';
-import { NO_VERSION } from '@quorate/store/keyspace/versions';
+} from '@quorate/state-machine/browse/view';
+import { type Interval, keyRangeOf } from '@quorate/state-machine/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { Lock, LockWaiter, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 import type { PageCallContext } from '../common/call.js';

@@ -10,9 +10,9 @@ import {
   SCHEDULES_PREFIX,
   scheduleNameOf,
 } from '@quorate/api/internal';
-import { BYTES_PER_WORK } from '@quorate/store/browse/view';
-import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import { NO_VERSION } from '@quorate/store/keyspace/versions';
+import { BYTES_PER_WORK } from '@quorate/state-machine/browse/view';
+import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { AffectedNames, WorkProblems } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { countUnderPrefix, keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';

@@ -1,8 +1,8 @@
 /** Counts the ready jobs of a long queue. counts() only estimates them, which cannot explain why jobs wait. */
 import type { QueueKeys } from '@quorate/api/internal';
-import type { KeyValue } from '@quorate/store';
-import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import { NO_VERSION } from '@quorate/store/keyspace/versions';
+import type { KeyValue } from '@quorate/state-machine';
+import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { PageCallContext } from '../common/call.js';
 import { countUnderPrefix, keyOf, mayRead } from './pages.js';
 import { inSlices } from './slices.js';

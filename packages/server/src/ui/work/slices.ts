@@ -1,6 +1,6 @@
 /** Runs a walk over leases or keys in slices, so that other requests run in between. */
-import { slicedWork } from '@quorate/replica/serving';
-import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
+import { slicedWork } from '@quorate/member/serving';
+import type { BrowseView, IncrementalTask } from '@quorate/state-machine/browse/view';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 

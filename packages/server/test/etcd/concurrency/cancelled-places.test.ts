@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';
+import type { MemberDoor } from '@quorate/member';
 import { type MessageInit, type Method, SERVICES } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
 import {
   bytes,
   call,

@@ -1,8 +1,8 @@
 /** Tests that no stream outlives the permission or the login with which it was opened. */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import type { StateSnapshot } from '@quorate/member';
 import { SERVICES } from '@quorate/proto';
-import type { StateSnapshot } from '@quorate/replica';
 import { PASSWORD, setUpAuth, type TokensByCaller } from '@quorate/testkit/servers/auth-server';
 import { LEASE, LOCK_LEASE } from '@quorate/testkit/servers/permission-table';
 import {

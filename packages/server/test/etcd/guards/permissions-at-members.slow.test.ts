@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
+import { type Member, type OpenOptions, open, restore } from '@quorate/member';
 import { SERVICES } from '@quorate/proto';
-import { type Member, type OpenOptions, open, restore } from '@quorate/replica';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import {
   CHEAP_HASH,

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
+import { UserDoor } from '@quorate/member/serving';
 import { SERVICES } from '@quorate/proto';
-import { UserDoor } from '@quorate/replica/serving';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { clientsOf, PASSWORD, setUpAuth, startWithCertificates } from '@quorate/testkit/servers/auth-server';
 import { LEASE, ROWS, type TokenCaller } from '@quorate/testkit/servers/permission-table';

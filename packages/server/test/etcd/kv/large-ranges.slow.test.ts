@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, RangeRequest, RangeResponse, SERVICES, TxnRequest, TxnResponse } from '@quorate/proto';
-import type { Store } from '@quorate/store';
+import type { Store } from '@quorate/state-machine';
 import { assertEtcdError, base64, bytes, call, postJson, runEtcd, text } from '@quorate/testkit/servers/server';
 
 const KV = SERVICES['etcdserverpb.KV'];

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
+import type { MemberDoor } from '@quorate/member';
 import { SERVICES } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
-import type { Store } from '@quorate/store';
+import type { Store } from '@quorate/state-machine';
 import {
   type AnyJson,
   base64,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DeleteRangeRequest, GRPC_CODES, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
-import { postponedRangeResponse, type RangeWalk, rangeOf, type Store } from '@quorate/store';
+import { postponedRangeResponse, type RangeWalk, rangeOf, type Store } from '@quorate/state-machine';
 import {
   bytes,
   call,

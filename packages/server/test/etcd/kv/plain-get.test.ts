@@ -1,8 +1,8 @@
 /** The byte-level fast path for reads must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { MemberDoor } from '@quorate/member';
 import { RangeRequest, RangeResponse } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
 import { rangeMessage, rangeOperation } from '../../../src/etcd/common/translate.js';

@@ -1,11 +1,11 @@
 /** The byte-level fast path for put requests must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Failure, Result } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
+import type { MemberDoor } from '@quorate/member';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
-import type { MemberDoor } from '@quorate/replica';
-import { type Command, decodeCommand, encodeCommand, type Response } from '@quorate/store';
+import type { Failure, Result } from '@quorate/replica';
+import { type Command, decodeCommand, encodeCommand, type Response } from '@quorate/state-machine';
 import { assertEtcdError, call, doorWith, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import type { EtcdDependencies } from '../../../src/etcd/common/dependencies.js';

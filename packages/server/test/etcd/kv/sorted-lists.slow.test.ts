@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { slicedWork } from '@quorate/replica/internal';
-import { rangeOf, type Store } from '@quorate/store';
+import { slicedWork } from '@quorate/member/internal';
+import { rangeOf, type Store } from '@quorate/state-machine';
 import { SortMemoryLimiter } from '../../../src/etcd/common/sorted-lists.js';
 
 const MILLION = 1_000_000;

@@ -1,8 +1,8 @@
 /** Tests lease renewals in quick succession: which ones reach the log, and what they return. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Result } from '@quorate/core';
-import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
+import type { Result } from '@quorate/replica';
+import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/state-machine';
 import type { EtcdDependencies } from '../../../src/etcd/common/dependencies.js';
 import type { ClockReadings } from '../../../src/etcd/common/logged-renewals.js';
 import { Renewals } from '../../../src/etcd/lease/renewals.js';

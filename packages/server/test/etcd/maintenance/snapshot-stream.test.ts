@@ -1,8 +1,8 @@
 /** Tests the end of a backup's stream when the member has aborted the snapshot. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { StoreError } from '@quorate/member';
 import { GRPC_CODES } from '@quorate/proto';
-import { StoreError } from '@quorate/replica';
 import { streamSnapshot } from '../../../src/etcd/maintenance/snapshot-stream.js';
 
 function next(): never {

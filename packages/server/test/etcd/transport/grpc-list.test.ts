@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
-import { postponedRangeResponse, rangeOf, type Store } from '@quorate/store';
+import { postponedRangeResponse, rangeOf, type Store } from '@quorate/state-machine';
 import { runEtcd, text } from '@quorate/testkit/servers/server';
 import { PendingListResponse } from '../../../src/etcd/kv/list.js';
 import { GrpcListSender } from '../../../src/etcd/transport/grpc-list.js';

@@ -5,7 +5,7 @@
 import { Store } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
 import { type DispatchWorker, dispatchLocally } from '@quorate/api/internal';
-import type { TestStore } from '@quorate/replica/test-store';
+import type { TestStore } from '@quorate/member/test-store';
 import type { ProgramEnvironment } from '../client-processes.js';
 
 /** Mean milliseconds between two faults of the hosts and streams. */

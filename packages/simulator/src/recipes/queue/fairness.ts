@@ -6,7 +6,7 @@
  *              SLACK_PER_SLOT [J8]
  *   free slot  no slot stays free for long while a job may run [J9]
  */
-import type { KeyValue, StoreEvent } from '@quorate/store';
+import type { KeyValue, StoreEvent } from '@quorate/state-machine';
 import { require } from '../../checks/violation.js';
 import { type JobLedger, type JobRecord, KEYS, type LedgerOptions } from './ledger.js';
 

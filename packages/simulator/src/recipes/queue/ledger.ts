@@ -11,7 +11,7 @@
  *                   [J7]
  */
 import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
-import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/store';
+import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/state-machine';
 import { require } from '../../checks/violation.js';
 import { entriesOf } from '../check-helpers.js';
 

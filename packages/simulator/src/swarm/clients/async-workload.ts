@@ -2,7 +2,7 @@
  * Async programs that use the cluster alongside the simulator's own clients. The simulation must yield between events
  * so that their promise callbacks can run: see runInSteps().
  */
-import type { Store } from '@quorate/store';
+import type { Store } from '@quorate/state-machine';
 
 export interface AsyncWorkload {
   /**

@@ -21,10 +21,10 @@ import {
   RequestIdIssuer,
   type RetryContext,
 } from '@quorate/api/internal';
-import type { Failure, Result } from '@quorate/core';
-import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
-import { comparable } from '@quorate/store/reference/model-format';
+import type { Failure, Result } from '@quorate/replica';
+import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
+import { comparable } from '@quorate/state-machine/reference/model-format';
 import { type AppliedOnceChecker, withoutFinalFlag } from '../../checks/applied-once.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { RecordedRequest } from '../../checks/requests.js';

@@ -2,8 +2,8 @@
  * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records
  * each request with its timing and response.
  */
-import type { Result } from '@quorate/core';
-import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
+import type { Result } from '@quorate/replica';
+import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/state-machine';
 import { describeOperation, type Operation, type OperationKind } from '../../checks/history.js';
 import type { PastReads } from '../../checks/past-reads.js';
 import type { ValueGenerator } from '../../checks/values.js';

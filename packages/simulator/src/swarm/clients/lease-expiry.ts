@@ -6,7 +6,7 @@
  * - A new leader restarts the TTLs.
  * - The cluster's clock loses a little time with each renewal.
  */
-import { encodeCommand, type LeaseId } from '@quorate/store';
+import { encodeCommand, type LeaseId } from '@quorate/state-machine';
 import type { Oracle } from '../../checks/oracle.js';
 import type { RecordedRequest } from '../../checks/requests.js';
 import type { Stream } from '../../world/random.js';

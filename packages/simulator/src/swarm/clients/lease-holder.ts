@@ -1,5 +1,5 @@
 /** Tracks one client's leases and chooses the client's next lease request. */
-import type { Command, LeaseId } from '@quorate/store';
+import type { Command, LeaseId } from '@quorate/state-machine';
 import type { Stream } from '../../world/random.js';
 
 const HELD_LEASES_MAX = 3;

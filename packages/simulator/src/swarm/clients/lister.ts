@@ -2,7 +2,7 @@
  * Lists a member's keys incrementally, as servers do, while other clients write, delete and compact. The result must
  * match the state at the time the listing began.
  */
-import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
+import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/state-machine';
 import { require } from '../../checks/violation.js';
 import type { Incarnation } from '../../world/incarnation.js';
 import type { SimulatedMember } from '../../world/member.js';

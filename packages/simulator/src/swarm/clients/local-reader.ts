@@ -1,7 +1,7 @@
 /**
  * Reads a member's current and historical state between a client's operations, and occasionally requests a compaction.
  */
-import { encodeCommand, rangeOf } from '@quorate/store';
+import { encodeCommand, rangeOf } from '@quorate/state-machine';
 import type { PastReads } from '../../checks/past-reads.js';
 import type { Incarnation } from '../../world/incarnation.js';
 import type { SimulatedMember } from '../../world/member.js';

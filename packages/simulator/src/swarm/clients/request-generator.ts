@@ -13,7 +13,7 @@ import {
   type RangeOperation,
   rangeOf,
   type TxnOperation,
-} from '@quorate/store';
+} from '@quorate/state-machine';
 import type { Stream } from '../../world/random.js';
 
 /** Key prefix reserved for the clients that exercise the full store API (StoreClient). */

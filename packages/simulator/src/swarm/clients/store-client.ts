@@ -4,9 +4,9 @@
  * (checks/oracle.ts) verifies the responses.
  */
 
-import type { Result } from '@quorate/core';
-import { encodeCommand, type Response } from '@quorate/store';
-import { comparable } from '@quorate/store/reference/model-format';
+import type { Result } from '@quorate/replica';
+import { encodeCommand, type Response } from '@quorate/state-machine';
+import { comparable } from '@quorate/state-machine/reference/model-format';
 import type { Oracle } from '../../checks/oracle.js';
 import { describe, type RecordedRequest } from '../../checks/requests.js';
 import type { SimulatedMember } from '../../world/member.js';

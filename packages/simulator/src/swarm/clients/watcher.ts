@@ -3,7 +3,7 @@
  * applies backpressure. The client moves to another member when its member crashes, and also at random. The watch then
  * resumes after the last revision received.
  */
-import type { StoreEvent, Watcher, WatchOptions } from '@quorate/store';
+import type { StoreEvent, Watcher, WatchOptions } from '@quorate/state-machine';
 import type { Oracle } from '../../checks/oracle.js';
 import { WatchChecker } from '../../checks/watches.js';
 import type { Incarnation } from '../../world/incarnation.js';

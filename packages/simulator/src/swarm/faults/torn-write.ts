@@ -11,7 +11,7 @@
  */
 
 import { nodePlatform } from '@quorate/io/node';
-import { encodeCommand, putOf } from '@quorate/store';
+import { encodeCommand, putOf } from '@quorate/state-machine';
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { FaultPlan, PlanContext } from './plan-context.js';

@@ -1,6 +1,6 @@
 /**
  * A member's faulty wall clock. One member of a cluster is ahead and one is behind, each by an amount that changes now
- * and then. No key may expire early because of that (outage-tracker.ts in @quorate/core).
+ * and then. No key may expire early because of that (outage-tracker.ts in @quorate/replica).
  */
 import type { WallClock } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';

@@ -3,6 +3,9 @@
  * one bucket.
  */
 import { Archive, type BackupKey, ContinuousBackup, type UploadLimits } from '@quorate/backup';
+import { noTrace } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { MemoryDisk } from '@quorate/io/virtual';
 import {
   type BootResult,
   boot,
@@ -14,11 +17,8 @@ import {
   type StateMachine,
   wireDriver,
   writeRestoredDirectory,
-} from '@quorate/core';
-import { noTrace } from '@quorate/io';
-import { nodePlatform } from '@quorate/io/node';
-import { MemoryDisk } from '@quorate/io/virtual';
-import { encodeCommand, putOf } from '@quorate/store';
+} from '@quorate/replica';
+import { encodeCommand, putOf } from '@quorate/state-machine';
 import { gatedInput, type MemoryEndpoint, MemoryNetwork } from '@quorate/transport/virtual';
 import { VERSIONS } from '@quorate/transport/wire';
 import type { FaultyBucket } from '../../../src/backups/bucket.js';

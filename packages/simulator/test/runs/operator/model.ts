@@ -1,7 +1,7 @@
 /**
  * The model of one cluster's past: its keys after each revision, and the span of time in which each revision was made.
  */
-import { rangeOf, type Store } from '@quorate/store';
+import { rangeOf, type Store } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 
 export interface ModelState {

@@ -8,8 +8,8 @@ import {
   prepareForNewCluster,
   type RestoreTarget,
 } from '@quorate/backup';
-import { StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
+import { StateMachine } from '@quorate/replica';
 import type { Stream } from '../../../src/world/random.js';
 import { OperatedCluster, type Site } from './cluster.js';
 import { RestoreJudge } from './judge.js';

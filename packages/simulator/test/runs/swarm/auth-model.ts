@@ -9,8 +9,8 @@
  * The rule `denied answer` covers reads: no caller gets a response that the committed permissions deny [P1].
  */
 
-import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
+import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/replica';
 import {
   type AuthOperation,
   type Command,
@@ -23,9 +23,9 @@ import {
   rangeOf,
   SYSTEM,
   TXN_OPERATIONS_MAX,
-} from '@quorate/store';
-import { comparable } from '@quorate/store/reference/model-format';
-import { StoreModel } from '@quorate/store/reference/store-model';
+} from '@quorate/state-machine';
+import { comparable } from '@quorate/state-machine/reference/model-format';
+import { StoreModel } from '@quorate/state-machine/reference/store-model';
 import { stringify } from '../../../src/checks/requests.js';
 import { require } from '../../../src/checks/violation.js';
 

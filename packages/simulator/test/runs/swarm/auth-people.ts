@@ -14,7 +14,7 @@ import {
   ROOT,
   type Store,
   SYSTEM,
-} from '@quorate/store';
+} from '@quorate/state-machine';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import type { Stream } from '../../../src/world/random.js';
 import type { World } from '../../../src/world/world.js';

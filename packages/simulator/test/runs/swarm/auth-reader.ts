@@ -3,8 +3,8 @@
  * then judged on the state that answers. The reader prefers members that are joining or have just restarted, because
  * those know the least.
  */
-import { ClientGate, catchUpStateOf, type Replica, type Result } from '@quorate/core';
-import { rangeOf } from '@quorate/store';
+import { ClientGate, catchUpStateOf, type Replica, type Result } from '@quorate/replica';
+import { rangeOf } from '@quorate/state-machine';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import type { Stream } from '../../../src/world/random.js';
 import type { World } from '../../../src/world/world.js';

@@ -12,6 +12,9 @@
  * Every pod is in --join. With the settings `short list`, the later pods are in --join-also instead, so empty pods
  * cannot know of those that are down.
  */
+
+import { nodePlatform } from '@quorate/io/node';
+import { idsOf } from '@quorate/member/internal';
 import {
   type BootstrapPeer,
   type BootstrapPlan,
@@ -21,9 +24,7 @@ import {
   restoredState,
   StateMachine,
   writeRestoredDirectory,
-} from '@quorate/core';
-import { nodePlatform } from '@quorate/io/node';
-import { idsOf } from '@quorate/replica/internal';
+} from '@quorate/replica';
 import { MemoryNetwork } from '@quorate/transport/virtual';
 import { require } from '../../../src/checks/violation.js';
 import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';

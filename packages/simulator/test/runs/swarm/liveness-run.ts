@@ -8,8 +8,8 @@
  *
  * A pending call gets ten election timeouts. A member that has seen no leader since its start may wait 5 s longer.
  */
-import type { AdminOperation, Result } from '@quorate/core';
-import { encodeCommand, putOf } from '@quorate/store';
+import type { AdminOperation, Result } from '@quorate/replica';
+import { encodeCommand, putOf } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';

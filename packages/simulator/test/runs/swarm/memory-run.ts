@@ -9,8 +9,8 @@
  * rightly raise the alarm, so such a run checks only the memory.
  */
 
-import type { Replica } from '@quorate/core';
-import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/store';
+import type { Replica } from '@quorate/replica';
+import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
 import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';

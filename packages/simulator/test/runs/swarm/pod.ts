@@ -3,6 +3,11 @@
  * (test/runs/swarm/identity-run.ts). The boot sequence, the replica, mayBootstrap() and secondCluster() are the
  * product's. Direct calls replace the HTTP requests between members.
  */
+
+import { noTrace } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { MemoryDisk } from '@quorate/io/virtual';
+import { idsOf } from '@quorate/member/internal';
 import {
   type AsyncBootStep,
   type BootResult,
@@ -26,11 +31,7 @@ import {
   StartRefused,
   secondCluster,
   wireDriver,
-} from '@quorate/core';
-import { noTrace } from '@quorate/io';
-import { nodePlatform } from '@quorate/io/node';
-import { MemoryDisk } from '@quorate/io/virtual';
-import { idsOf } from '@quorate/replica/internal';
+} from '@quorate/replica';
 import type { MemoryEndpoint, MemoryNetwork } from '@quorate/transport/virtual';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from '../../../src/world/bootstrap.js';

@@ -10,8 +10,8 @@
  * Copies spread the damage, and a restart may heal it, so the rule looks at each member's memory and not at who was
  * damaged first.
  */
-import type { Replica } from '@quorate/core';
-import { type Command, encodeCommand, putOf } from '@quorate/store';
+import type { Replica } from '@quorate/replica';
+import { type Command, encodeCommand, putOf } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 import { MembershipFaults } from '../../../src/swarm/faults/membership.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';

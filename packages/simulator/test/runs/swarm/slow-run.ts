@@ -11,8 +11,8 @@
  *
  * A link's channels share its bandwidth fairly. A router's queue that delays heartbeats is not simulated.
  */
-import type { Result } from '@quorate/core';
-import { encodeCommand, putOf } from '@quorate/store';
+import type { Result } from '@quorate/replica';
+import { encodeCommand, putOf } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 import { hintLeaderExit } from '../../../src/swarm/faults/failure-hints.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';

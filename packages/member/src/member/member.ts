@@ -1,0 +1,194 @@
+/**
+ * Opens a member and puts its parts together:
+ *
+ *   lock the directory -> repair it if necessary -> boot (find the identity, read the log)
+ *     -> listen for other members -> run
+ */
+
+import { StoreError } from '@quorate/api';
+import { invalid } from '@quorate/api/common';
+import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
+import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/replica';
+import { type Transport, withFreePort } from '@quorate/transport/tcp';
+import { ValidatingMember } from './arguments/member.js';
+import { type MemberSettings, memberSettings, type OpenOptions, restoresBackup } from './arguments/options.js';
+import { backupReader } from './backup/backup-reader.js';
+import { requireBackupSettings } from './backup/ended-backup.js';
+import type { StartBackup } from './backup/start-uploads.js';
+import { deferredErrorHandler } from './door.js';
+import { guardedTrace } from './guarded-trace.js';
+import { type BareMember } from './interface/api.js';
+import { openError } from './interface/member-errors.js';
+import { MemberTimes } from './member-times.js';
+import { refuseOpenPeerPort, usersRefusalOf } from './open-peer-port.js';
+import { peerTransport } from './peer-transport.js';
+import { withRepair } from './repair/repair.js';
+import { Journal } from './reports/journal.js';
+import { DISK_GRACE_MS, RunningMember } from './running-member.js';
+import { refuseCopy, type StartingMember } from './start/copy-guard.js';
+import { guardFromEtcd } from './start/etcd-guard.js';
+import { bootstrapList } from './start/join-result.js';
+import { OpenDirectory } from './start/open-directory.js';
+import { start } from './start/start.js';
+
+/**
+ * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With
+ * `mayAttach`, the directory's lock shows other processes that the caller will let them attach to the member.
+ */
+export async function open(
+  options: OpenOptions,
+  { mayAttach = false }: { readonly mayAttach?: boolean } = {},
+): Promise<BareMember> {
+  const settings = memberSettings(options);
+  refuseOpenPeerPort(settings);
+  try {
+    return await openOnce(settings, mayAttach);
+  } catch (error) {
+    // A member may learn from its own log that its state differs from the majority's, and halt before it is open. The
+    // next start repairs it.
+    if (!settings.repair || !(error instanceof StoreError) || error.code !== 'corrupt') throw error;
+    return await openOnce(settings, mayAttach);
+  }
+}
+
+async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<BareMember> {
+  const directory = await OpenDirectory.lock(settings.dir, mayAttach);
+  try {
+    requireBackupSettings({ dir: directory.path, backup: settings.backup });
+    const member = await openSecured(directory, settings);
+    return new ValidatingMember(member);
+  } catch (error) {
+    await waitAtMost(DISK_GRACE_MS, directory.unlock());
+    throw openError(error, settings.signal);
+  }
+}
+
+/** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
+async function openSecured(directory: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
+  const trace = new Journal(systemClock, guardedTrace(settings.trace, settings.onFault));
+  directory.watchDisk(settings.dir, settings.diskTimeoutMs, trace);
+  const { transport, close } = await peerTransport(settings, trace);
+  try {
+    const member = await openIn(directory, settings, transport, trace);
+    void member.stopped.then(close);
+    return member;
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+async function openIn(
+  directory: OpenDirectory,
+  settings: MemberSettings,
+  transport: Transport,
+  trace: Journal,
+): Promise<BareMember> {
+  const { name, peer, clientAddress = '', cluster, forceNewCluster = false, onFault, segmentBytes } = settings;
+  const listen = peer && (await withFreePort(peer.listen));
+  const alsoListen = peer?.alsoListen ?? [];
+  const peerAddress = peer?.advertise ?? listen ?? '';
+
+  const startBackup = await backupStarter(settings, directory.path);
+  const times = new MemberTimes();
+  const usersRefusal = usersRefusalOf(settings);
+  let isUnrestored = false;
+  const readBackup = backupReader(settings, trace, () => (isUnrestored = true));
+  const booting = (): BootSequence<BootResult> =>
+    boot(
+      {
+        name,
+        peerAddress,
+        clientAddress,
+        segmentBytes,
+        forceNewCluster,
+        usersRefusal,
+        dateMs: systemWallClock.dateMs(),
+        bootstrapMode: startModeOf(settings),
+        restores: restoresBackup(settings),
+        checksBackup: readBackup !== undefined,
+        onSync: times.synced,
+        onWrite: times.written,
+      },
+      { disk: directory.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
+    );
+
+  const addresses = listen === undefined ? [] : [listen, ...alsoListen];
+  const hasFixedPort = peer !== undefined && listen === peer.listen;
+  const booted = await withRepair({ ...settings, disk: directory.disk, transport, trace }, () =>
+    start(booting(), { ...settings, folder: directory, transport, listen: addresses, hasFixedPort, readBackup }),
+  );
+  const { identity, peers, recovered, isListed } = booted;
+
+  const starting = { dir: directory.path, listen, peerAddress, transport, isStatic: cluster !== undefined };
+  const recordStart = await refuseUnsafeStart(booted, usersRefusal, starting);
+
+  // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
+  // refuses.
+  guardFromEtcd(directory.path);
+
+  const { clusterId, memberId, instance } = identity;
+  const member = await RunningMember.start(
+    {
+      ...settings,
+      peerAddress,
+      isPeerSecure: isPeerSecure(settings),
+      clientAddress,
+      clusterId,
+      memberId,
+      peers,
+      instance,
+      directoryOfGivenId: starting.isStatic || isListed ? instance : undefined,
+      faulted: deferredErrorHandler(onFault),
+      listen,
+      alsoListen,
+      transport,
+      trace,
+      startBackup,
+      usersRefusal,
+      isUnrestored,
+    },
+    directory,
+    recovered,
+    times,
+  );
+  // A member that stops, or whose disk is full, keeps its earlier record.
+  void Promise.allSettled([member.ready().then(recordStart)]);
+  return member;
+}
+
+/** Makes the checks that need the member's data. Closes the log if one of them rejects. */
+async function refuseUnsafeStart(
+  booted: BootResult,
+  usersRefusal: string | undefined,
+  member: StartingMember,
+): Promise<() => void> {
+  const { state, wal } = booted.recovered;
+  try {
+    if (usersRefusal !== undefined && state.store.auth.isEnabled) throw invalid(usersRefusal);
+    return await refuseCopy(booted, member);
+  } catch (error) {
+    await new Promise((resolve) => wal.close(resolve));
+    throw error;
+  }
+}
+
+async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {
+  if (typeof backup !== 'object') return undefined;
+  return await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined);
+}
+
+/**
+ * Returns the scheme of this member's peer URL:
+ * - https (true) if TLS is required;
+ * - otherwise, in a static cluster, the scheme given in the member list (undefined);
+ * - otherwise http (false).
+ */
+function isPeerSecure({ tls, cluster }: MemberSettings): boolean | undefined {
+  return (tls !== undefined && tls.plain !== 'allowed') || (cluster === undefined ? false : undefined);
+}
+
+function startModeOf({ join, cluster }: MemberSettings): BootstrapMode {
+  if (cluster !== undefined) return { kind: 'listed', list: () => bootstrapList(cluster) };
+  return { kind: join === undefined ? 'found' : 'ask' };
+}

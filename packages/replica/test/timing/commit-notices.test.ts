@@ -1,0 +1,101 @@
+/** Tests when a commit notice (an append that carries only the commit index) is delayed, dropped or sent. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { AppendMessage, Message } from '@quorate/raft';
+import { putOf } from '@quorate/state-machine';
+import { CommitNotices } from '../../src/timing/commit-notices.js';
+import { HEARTBEAT_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+function notice(to: number, commit: number): AppendMessage {
+  return { type: 'append', from: 1, to, term: 3, previousIndex: commit, previousTerm: 3, entries: [], commit };
+}
+
+function collecting(): { readonly notices: CommitNotices; readonly sent: Message[] } {
+  const sent: Message[] = [];
+  return { notices: new CommitNotices((message) => void sent.push(message)), sent };
+}
+
+test('sendOld() sends only the latest commit notice for each member', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.postpone(notice(2, 6));
+  assert.equal(notices.sendOld(), true);
+  assert.deepEqual(sent, []);
+  assert.equal(notices.sendOld(), false);
+  assert.deepEqual(sent, [notice(2, 6), notice(3, 5)]);
+});
+
+test('replacing a pending commit notice restarts its delay', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.sendOld();
+  notices.postpone(notice(2, 6));
+  assert.equal(notices.sendOld(), true);
+  assert.deepEqual(sent, []);
+  notices.sendOld();
+  assert.deepEqual(sent, [notice(2, 6)]);
+});
+
+test('a pending commit notice can be dropped with supersede() or sent immediately with sendTo()', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.supersede(2);
+  notices.sendTo(2);
+  notices.sendTo(3);
+  assert.deepEqual(sent, [notice(3, 5)]);
+  assert.equal(notices.sendOld(), false);
+});
+
+test('sendAll() sends all pending commit notices', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.sendAll();
+  assert.deepEqual(
+    sent.map(({ to }) => to),
+    [2, 3],
+  );
+});
+
+test('followers learn the latest commit index without waiting for the next write or heartbeat', () => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  cluster.catchUp();
+  leader.put('a', '1');
+  const index = leader.replica?.state.appliedIndex ?? Number.NaN;
+  const waitedMs = cluster.until(() => cluster.members.every(({ replica }) => replica?.state.appliedIndex === index));
+  assert.ok(waitedMs < HEARTBEAT_MS / 2, `${waitedMs} ms`);
+});
+
+test('a read on a follower sees a write that the leader has just committed', () => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  const [follower] = cluster.followers as [VirtualMember, VirtualMember];
+  cluster.catchUp();
+  leader.put('a', '1');
+  const index = leader.replica?.state.appliedIndex ?? Number.NaN;
+  let isServed = false;
+  follower.replica?.read(() => {
+    isServed = true;
+    assert.ok((follower.replica?.state.appliedIndex ?? 0) >= index);
+  });
+  cluster.until(() => isServed);
+});
+
+test('the leader holds back a commit notice under load, but not after a lone write', (t) => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  for (let count = 0; count < 20; count++) leader.put('warm-up', '');
+  const { mock } = t.mock.method(CommitNotices.prototype, 'postpone');
+  for (const key of 'abc') leader.put(key, '1');
+  assert.equal(mock.callCount(), 0);
+
+  const answers: ReturnType<typeof leader.execute>[] = [];
+  leader.enter(() => {
+    for (const key of 'abcdefgh') answers.push(leader.execute(putOf(key, Buffer.from('2'))));
+  });
+  cluster.until(() => answers.every(({ result }) => result !== undefined));
+  assert.ok(mock.callCount() > 0);
+});
