@@ -27,7 +27,8 @@ const ORDER: Readonly<Record<string, string>> = {
   raft: 'common config log tracking . testing',
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
-  'state-machine': 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
+  'state-machine':
+    'model bytes keyspace auth codec read write snapshot history browse state-machine.ts watch reference .',
   'etcd-files': '.',
   api: 'common node arguments store recipes recipes/channel recipes/queue recipes/schedule recipes/transact .',
   io: 'interfaces ownership system passwords disk tls virtual .',

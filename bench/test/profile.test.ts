@@ -69,7 +69,7 @@ test('the text chart nests functions under their callers and sorts them by CPU t
     ' 50.0 %     5.00 µs    writeGeneric  node:internal/stream_base_commons:10',
     ' 50.0 %     5.00 µs     writeBuffer',
     ' 28.0 %     2.80 µs    frame  grpc/http2/receiver.js:6',
-    ' 25.0 %     2.50 µs     put  store/write/writer.js:7',
+    ' 25.0 %     2.50 µs     put  state-machine/write/writer.js:7',
     '  5.0 %     0.50 µs      slice  node:buffer:8',
     '  7.0 %     0.70 µs   #run  io/disk/file-disk.js:12',
     '  6.0 %     0.60 µs   (garbage collector)',
@@ -80,6 +80,9 @@ test('the text chart nests functions under their callers and sorts them by CPU t
 test('the flame chart is a self-contained SVG with a labelled bar for each function', () => {
   const svg = flameChart(TREE.root, 10, 'puts & reads');
   assert.match(svg, /puts &amp; reads: 10\.0 µs/);
-  assert.match(svg, /<title>put store\/write\/writer\.js:7\nstore; +25\.0 % +2\.50 µs, itself 20\.0 %<\/title>/);
+  assert.match(
+    svg,
+    /<title>put state-machine\/write\/writer\.js:7\nstore; +25\.0 % +2\.50 µs, itself 20\.0 %<\/title>/,
+  );
   assert.doesNotMatch(svg, /href|url\(/);
 });

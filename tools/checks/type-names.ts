@@ -6,7 +6,7 @@ const SHARED: Readonly<Record<string, string>> = {
   'api ui': 'Job JobState Lease Lock Run Schedule',
   'api io': 'Clock',
   'api member': 'CloseOptions',
-  'api state-machine': 'KeyRange KeyValue Store WatchEvent WatchOptions',
+  'api state-machine': 'KeyRange KeyValue WatchEvent WatchOptions',
   'backup replica': 'Branch Timeline',
   'client replica': 'MemberList',
   'client grpc':

@@ -12,7 +12,7 @@ import { appliedInQuarantine, type Failure, tooManyResults } from './common/fail
 import { decodeDateEntry, isPublication } from './common/log-entries.js';
 import type { Requests } from './requests/requests.js';
 import { countCommand, type ReplicaCounters } from './state/counters.js';
-import type { AppliedCommand, StateMachine } from './state/state-machine.js';
+import type { AppliedCommand, ReplicatedState } from './state/replicated-state.js';
 import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './time/cluster-time.js';
 
@@ -63,7 +63,7 @@ export class Applier {
    * Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again
    * in the next turn.
    */
-  apply(state: StateMachine, entries: readonly Entry[]): number {
+  apply(state: ReplicatedState, entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
 
     const { raft, requests, watches, work, workBytesMax } = this.#deps;
@@ -96,7 +96,7 @@ export class Applier {
     return at;
   }
 
-  #applyNormal(state: StateMachine, entry: Entry): void {
+  #applyNormal(state: ReplicatedState, entry: Entry): void {
     const { requests, watches, work, resultsMax } = this.#deps;
     if (decodeDateEntry(entry.data) !== undefined) this.beforeDateEntry?.();
 
@@ -139,7 +139,7 @@ export class Applier {
     watches.gather();
   }
 
-  #updateCountersAndTime(state: StateMachine, entry: Entry, applied: AppliedCommand): void {
+  #updateCountersAndTime(state: ReplicatedState, entry: Entry, applied: AppliedCommand): void {
     const { raft, counters, time } = this.#deps;
     const isOwn = raft.role === 'leader' && entry.term === raft.term;
     // Only the leader counts lease renewals, as in etcd, so that summing the metric over all members gives the true

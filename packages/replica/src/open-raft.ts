@@ -5,7 +5,7 @@ import type { RecoveredState } from './boot/recovery.js';
 import type { ReplicaLimits } from './common/limits.js';
 import { type ReplicaOptions, raftOptions } from './common/options.js';
 import type { ReplicaIo } from './dependencies.js';
-import type { StateMachine } from './state/state-machine.js';
+import type { ReplicatedState } from './state/replicated-state.js';
 import { electionDelays } from './timing/election-delay.js';
 
 export function openMemberRaft(
@@ -13,7 +13,7 @@ export function openMemberRaft(
   limits: ReplicaLimits,
   { clock, random }: ReplicaIo,
   initial: RecoveredState['initial'],
-  state: () => StateMachine,
+  state: () => ReplicatedState,
 ): Raft {
   const now = (): number => clock.nowMs() / options.tickMs;
   // The core draws its first election delay while it opens, before `raft` is set.

@@ -55,7 +55,7 @@ import { type CommandWaiter, Requests } from './requests/requests.js';
 import type { ArrivedSnapshot } from './snapshots/snapshot-receiver.js';
 import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
-import type { FrozenState, StateMachine } from './state/state-machine.js';
+import type { FrozenState, ReplicatedState } from './state/replicated-state.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { duplicateFailure, isOnlyVoter, isUnknownPeer, removedFailure } from './stop-conditions.js';
 import type { StoreTasks } from './store-tasks.js';
@@ -92,7 +92,7 @@ export class Replica implements NetworkInput {
   readonly #peers: Peers;
   readonly #router: RequestRouter;
   readonly #addressPublisher: AddressPublisher;
-  #state: StateMachine;
+  #state: ReplicatedState;
   readonly #persistence: Persistence;
   readonly #outbox: Outbox;
   /** The leader that was most recently passed to ReplicaDependencies.leaderChanged(). */
@@ -258,7 +258,7 @@ export class Replica implements NetworkInput {
     };
   }
 
-  get state(): StateMachine {
+  get state(): ReplicatedState {
     return this.#state;
   }
 

@@ -25,7 +25,7 @@ import { memberIdText } from './common/member-id.js';
 import type { ReplicaOptions } from './common/options.js';
 import { RESTORED_PREFIX } from './members/directory-ids.js';
 import type { MemberList } from './members/member-list.js';
-import type { StateMachine } from './state/state-machine.js';
+import type { ReplicatedState } from './state/replicated-state.js';
 
 export const removedFailure: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
@@ -44,7 +44,7 @@ export const duplicateFailure: Failure = failure(
 export const REMOVAL_ELECTION_TIMEOUTS = 60;
 
 type OwnIdentity = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
-type AppliedState = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'memberList'>;
+type AppliedState = Pick<ReplicatedState, 'appliedIndex' | 'appliedTerm' | 'config' | 'memberList'>;
 type RaftView = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
 /**

@@ -8,7 +8,7 @@
 
 import type { Clock, Platform, Tracer, WallClock } from '@quorate/io';
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
-import { type Command, encodeCommand, putsWithTtl, type Store, SYSTEM } from '@quorate/state-machine';
+import { type Command, encodeCommand, putsWithTtl, type StateMachine, SYSTEM } from '@quorate/state-machine';
 import type { PeerMessage } from '@quorate/transport/wire';
 import { Quota } from './admission/quota.js';
 import { WriteAdmission } from './admission/write-admission.js';
@@ -40,7 +40,7 @@ export interface StoreTasksDependencies {
   readonly platform: Platform;
   readonly trace: Tracer;
   readonly work: WorkMeter;
-  store(): Store;
+  store(): StateMachine;
   /** Term of the last entry applied here. */
   appliedTerm(): number;
   /** Revisions that this member's watchers need. */
@@ -315,7 +315,7 @@ export class StoreTasks {
     return { revision, pausedRevision };
   }
 
-  #compact(store: Store): void {
+  #compact(store: StateMachine): void {
     if (this.#isCompacting) return;
 
     // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create
@@ -341,12 +341,12 @@ export class StoreTasks {
     this.#deps.trace.event('history-compacted', { revision: mustSkip ? revision + 1 : revision });
   }
 
-  #reviewAlarms(store: Store, isNew: boolean): void {
+  #reviewAlarms(store: StateMachine, isNew: boolean): void {
     const cleared = this.#quota.review(store, isNew);
     if (cleared !== undefined) this.#changeAlarm(store, 'deactivate', cleared.member);
   }
 
-  #changeAlarm(store: Store, action: 'activate' | 'deactivate', member: MemberId): void {
+  #changeAlarm(store: StateMachine, action: 'activate' | 'deactivate', member: MemberId): void {
     if (this.#isAlarmInFlight) return;
     this.#isAlarmInFlight = this.#propose({ kind: 'alarm', action, alarm: 'no-space', member }, () => {
       this.#isAlarmInFlight = false;

@@ -24,7 +24,7 @@ import type { ReadDone } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
 import type { Requests } from './requests/requests.js';
 import { Snapshots } from './snapshots/snapshots.js';
-import type { StateMachine } from './state/state-machine.js';
+import type { ReplicatedState } from './state/replicated-state.js';
 import type { WorkMeter } from './state/work-meter.js';
 import { StoreTasks } from './store-tasks.js';
 import type { ClusterTime } from './time/cluster-time.js';
@@ -45,7 +45,7 @@ export interface ReplicaComponents {
   readonly watches: WatchHub;
   readonly directoryIds: DirectoryIdTracker;
   /** A snapshot from the leader replaces the state, so the result must not be kept. */
-  readonly state: () => StateMachine;
+  readonly state: () => ReplicatedState;
   readonly priorities: () => Priorities;
   readonly checks: () => MemberChecks;
   readonly quarantine: () => Quarantine;

@@ -5,7 +5,7 @@ import { nodePlatform } from '@quorate/io/node';
 import type { Entry } from '@quorate/raft';
 import { encodeCommand, putOf } from '@quorate/state-machine';
 import { VERSIONS } from '@quorate/transport/wire';
-import { StateMachine } from '../src/state/state-machine.js';
+import { ReplicatedState } from '../src/state/replicated-state.js';
 
 function entry(index: number, data: Uint8Array): Entry {
   return { index, term: 1, type: 'normal', data };
@@ -14,7 +14,7 @@ function entry(index: number, data: Uint8Array): Entry {
 const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
 
 test('an entry with an invalid command fails without effect, and the next entry is applied', () => {
-  const state = new StateMachine(nodePlatform);
+  const state = new ReplicatedState(nodePlatform);
   const before = state.store.stateHash();
   const malformed = [put.subarray(0, 9), Uint8Array.from([...put, 0]), Uint8Array.of(1), Uint8Array.of(1, 0, 99)];
   malformed.forEach((data, at) => {
@@ -29,7 +29,7 @@ test('applying an entry in a newer format throws an error that asks for a newer 
   const later = put.slice();
   later[0] = VERSIONS.highest + 1;
   assert.throws(
-    () => new StateMachine(nodePlatform).apply(entry(1, later)),
+    () => new ReplicatedState(nodePlatform).apply(entry(1, later)),
     /a command of version \d+ needs a newer release of Quorate/,
   );
 });

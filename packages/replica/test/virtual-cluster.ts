@@ -6,7 +6,14 @@ import assert from 'node:assert/strict';
 import { type Clock, type EventLoop, noTrace, type Random, type Timer } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
 import { MemoryDisk } from '@quorate/io/virtual';
-import { type Command, encodeCommand, type LeaseId, putOf, type Response, type Store } from '@quorate/state-machine';
+import {
+  type Command,
+  encodeCommand,
+  type LeaseId,
+  putOf,
+  type Response,
+  type StateMachine,
+} from '@quorate/state-machine';
 import { gatedInput, type MemoryEndpoint, MemoryNetwork } from '@quorate/transport/virtual';
 import { VERSIONS } from '@quorate/transport/wire';
 import { SnapshotWriter } from '@quorate/wal';
@@ -18,8 +25,8 @@ import type { Result } from '../src/common/failure.js';
 import type { ReplicaOptions } from '../src/common/options.js';
 import type { Driver, DriverIo, HaltReason } from '../src/driver.js';
 import type { Replica } from '../src/replica.js';
+import { ReplicatedState } from '../src/state/replicated-state.js';
 import { restoredBatch, restoredState } from '../src/state/restore.js';
-import { StateMachine } from '../src/state/state-machine.js';
 import { wireDriver } from '../src/wire-driver.js';
 
 export const TICK_MS = 20;
@@ -178,7 +185,7 @@ export class VirtualMember {
     return this.#disk;
   }
 
-  get store(): Store {
+  get store(): StateMachine {
     assert.ok(this.replica, `member ${this.id} is up`);
     return this.replica.state.store;
   }
@@ -193,7 +200,7 @@ export class VirtualMember {
       instance: 'x',
       promoteWhenCaughtUp: false,
     }));
-    const state = restoredState(nodePlatform, new StateMachine(nodePlatform), members, 0);
+    const state = restoredState(nodePlatform, new ReplicatedState(nodePlatform), members, 0);
     const identity = { clusterId: CLUSTER_ID, memberId: this.id, name: `n${this.id}`, instance: 'x' };
     // The stamp makes each state the member's own, as after a bootstrap.
     const frozen = state.freeze(this.settings.isRestored === true ? undefined : this.id);

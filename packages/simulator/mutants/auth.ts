@@ -27,7 +27,11 @@ export const rights: readonly Mutant[] = [
     name: 'judged-only-at-the-door',
     planted: 'store: a command that the asked member has let pass is not judged again when it is applied',
     edits: [
-      inStateMachine('store', 'const denied = authStore.refusalOf(author, operation);', 'const denied = undefined;'),
+      inStateMachine(
+        'state-machine',
+        'const denied = authStore.refusalOf(author, operation);',
+        'const denied = undefined;',
+      ),
     ],
   },
   {

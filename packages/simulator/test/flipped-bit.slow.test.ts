@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Command, encodeCommand, putOf, type Store } from '@quorate/state-machine';
+import { type Command, encodeCommand, putOf, type StateMachine } from '@quorate/state-machine';
 import type { AsyncWorkload } from '../src/swarm/clients/async-workload.js';
 import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
 import type { SimulatedMember } from '../src/world/member.js';
@@ -22,7 +22,7 @@ const PLANTED: readonly Command['operation'][] = [
 /**
  * The store returns its own objects, and views of its own memory. A lease is packed, so it is replaced outside the log.
  */
-const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
+const FLIPS: Readonly<Record<string, (store: StateMachine) => unknown>> = {
   value: (store) => store.get('planted')?.value.fill('v'.charCodeAt(0) ^ 1, 0, 1),
   lease: (store) => {
     store.apply({ operation: { kind: 'lease-revoke', lease: LEASE }, limits: undefined });
@@ -35,7 +35,12 @@ const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
 };
 
 /** Plants the data, flips the bit, and replaces the data directory of a member that is stopped for repair. */
-function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boolean, story: string[]): AsyncWorkload {
+function saboteur(
+  world: World,
+  flip: (store: StateMachine) => unknown,
+  isLeader: boolean,
+  story: string[],
+): AsyncWorkload {
   const { members, scenario, schedule } = world;
   let victim: SimulatedMember | undefined;
   const look = (): void => {
@@ -45,7 +50,7 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
       if (members.every(({ replica }) => replica?.state.store.auth.users.has('planted'))) {
         victim = members.find((member) => (member === leader) === isLeader) as SimulatedMember;
         world.rules.statesMayDiffer = true;
-        flip(victim.replica?.state.store as Store);
+        flip(victim.replica?.state.store as StateMachine);
         story.push('flipped');
       } else {
         for (const operation of PLANTED) {
@@ -115,7 +120,7 @@ for (const [what, flip] of Object.entries(FLIPS)) {
 
 test('[V1] the simulator reports a violation when member states diverge unexpectedly', () => {
   const { failure } = runWith((world) => {
-    const flip = (store: Store): void => {
+    const flip = (store: StateMachine): void => {
       FLIPS['value']?.(store);
       world.rules.statesMayDiffer = false;
     };

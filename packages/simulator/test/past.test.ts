@@ -4,20 +4,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import { putOf, rangeOf, Store } from '@quorate/state-machine';
+import { putOf, rangeOf, StateMachine } from '@quorate/state-machine';
 import { PastReads } from '../src/checks/past-reads.js';
 import { ValueGenerator } from '../src/checks/values.js';
 import { operation } from './support.js';
 
-function storeWith(...values: readonly string[]): Store {
-  const store = new Store(nodePlatform);
+function storeWith(...values: readonly string[]): StateMachine {
+  const store = new StateMachine(nodePlatform);
   for (const value of values) {
     store.apply({ operation: putOf('k', new TextEncoder().encode(value)), limits: undefined });
   }
   return store;
 }
 
-function look(past: PastReads, store: Store, at: number): void {
+function look(past: PastReads, store: StateMachine, at: number): void {
   past.recordHistoricalRead('n1', 'k', at, store, store.range(rangeOf('k', undefined, { revision: at })));
 }
 

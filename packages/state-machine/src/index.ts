@@ -35,7 +35,7 @@ export { StateCopy, StateSummary } from './snapshot/state-copy.js';
 export { StateReader, type StateSink } from './snapshot/state-reader.js';
 export { StateWriter, type WrittenVersion } from './snapshot/state-writer.js';
 export type { OrderedVersions } from './snapshot/version-order.js';
-export { REVISION_MAX, Store } from './store.js';
+export { REVISION_MAX, StateMachine } from './state-machine.js';
 export { ConvertedEvents } from './watch/converted-events.js';
 export { WatchHub } from './watch/hub.js';
 export {

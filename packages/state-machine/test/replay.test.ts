@@ -1,18 +1,18 @@
-/** Store.applyPlainPut() accepts only plain puts, and never accepts bytes that the decoder would reject. */
+/** StateMachine.applyPlainPut() accepts only plain puts, and never accepts bytes that the decoder would reject. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { bytes, platform, put } from '@quorate/testkit/common/store';
-import { type Command, decodeCommand, encodeCommand, Store } from '../src/index.js';
+import { type Command, decodeCommand, encodeCommand, StateMachine } from '../src/index.js';
 
 function encoded(operation: Command['operation'], limits?: Command['limits']): Uint8Array {
   return encodeCommand(platform, { operation, limits });
 }
 
-function fresh(): Store {
-  return new Store(platform, { collectEvents: false });
+function fresh(): StateMachine {
+  return new StateMachine(platform, { collectEvents: false });
 }
 
-function replayAll(store: Store, command: Uint8Array): boolean {
+function replayAll(store: StateMachine, command: Uint8Array): boolean {
   return store.applyPlainPut(command, 0, command.length) !== undefined;
 }
 

@@ -14,7 +14,7 @@ import {
   type RangeOperation,
   type Response,
   type SnapshotChunks,
-  Store,
+  StateMachine,
   type StoreEvent,
 } from '../src/index.js';
 import { CHANGE_BYTES } from '../src/keyspace/revision-index.js';
@@ -68,7 +68,7 @@ function checkEvents(events: readonly StoreEvent[], expected: readonly ModelEven
 /**
  * Scans the history in slices, using `versionsMax` as the slice size. Asserts that no revision is split across slices.
  */
-function scan(store: Store, keys: KeyRange, from: number, to: number, versionsMax: number): string[] {
+function scan(store: StateMachine, keys: KeyRange, from: number, to: number, versionsMax: number): string[] {
   const history = historyScan(store, keys, from, to);
   const seen: string[] = [];
   let revision = from - 1;
@@ -84,7 +84,7 @@ function scan(store: Store, keys: KeyRange, from: number, to: number, versionsMa
   return seen;
 }
 
-function checkControl(store: Store, model: StoreModel): void {
+function checkControl(store: StateMachine, model: StoreModel): void {
   assert.equal(store.timeMs, model.timeMs);
   assert.deepEqual(
     store.leases(),
@@ -151,14 +151,17 @@ class PausedStream {
 }
 
 class Run {
-  store: Store = new Store(platform, OPTIONS);
+  store: StateMachine = new StateMachine(platform, OPTIONS);
   readonly model: StoreModel = new StoreModel(OPERATIONS_MAX);
   /**
    * A reference store that only applies the commands: it never frees old versions, takes a snapshot or reloads. Its
    * hash must always match that of the main store.
    */
-  readonly plain: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
-  readonly replayed: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
+  readonly plain: StateMachine = new StateMachine(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
+  readonly replayed: StateMachine = new StateMachine(platform, {
+    txnOperationsMax: OPERATIONS_MAX,
+    collectEvents: false,
+  });
   readonly held: Held[] = [];
 
   constructor(clusterVersion: number) {
@@ -309,7 +312,7 @@ const anyUnalarming = anyCommand.filter(({ operation }) => operation.kind !== 'a
 test('[E16] garbage collection leaves only the key versions that can still be read', () => {
   fc.assert(
     fc.property(fc.array(anyUnalarming, { maxLength: 40, size: 'max' }), (commands) => {
-      const store = new Store(platform, OPTIONS);
+      const store = new StateMachine(platform, OPTIONS);
       for (const command of commands) store.apply(command);
       store.apply({ operation: { kind: 'compact', revision: store.revision }, limits: undefined });
       const deleted = store.range({ ...ALL, revision: store.revision });

@@ -16,16 +16,16 @@ import {
   sweepAll,
   txn,
 } from '@quorate/testkit/common/store';
-import { historyScan, type RangeResponse, Store, type TxnResponse } from '../src/index.js';
+import { historyScan, type RangeResponse, StateMachine, type TxnResponse } from '../src/index.js';
 import { CHANGE_BYTES } from '../src/keyspace/revision-index.js';
 
-function open(...puts: string[]): Store {
-  const store = new Store(platform);
+function open(...puts: string[]): StateMachine {
+  const store = new StateMachine(platform);
   puts.forEach((key) => apply(store, put(key, `value of ${key}`)));
   return store;
 }
 
-function read(store: Store, ...operation: Parameters<typeof range>): RangeResponse {
+function read(store: StateMachine, ...operation: Parameters<typeof range>): RangeResponse {
   const response = store.range(range(...operation));
   if (response.kind === 'error') throw new Error(response.code);
   return response;
@@ -40,7 +40,7 @@ const compact = (revision: number) => ({ kind: 'compact', revision }) as const;
 const reading = (revision: number) => txn([], [put('x', '1'), range('a', undefined, { revision })]);
 
 /** All events from `revision` on, as a watcher receives them. */
-function history(store: Store, revision: number): string[] {
+function history(store: StateMachine, revision: number): string[] {
   const events = historyScan(store, ALL, revision, store.revision).next(1000) ?? [];
   return events.map(({ type, keyValue }) => `${type} ${keyValue.key}`);
 }
@@ -58,7 +58,7 @@ test('[E1] a range end of one zero byte means no upper bound, and a reversed ran
 });
 
 test('[E2] writes start at revision 2, and each command that changes keys adds exactly one revision', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   assert.equal(store.revision, 1);
   assert.deepEqual(apply(store, put('a', '1')), { kind: 'put', revision: 2, previous: undefined });
   apply(store, txn([], [put('b', '1'), put('c', '1'), del('a')]));
@@ -104,7 +104,7 @@ test('[E5] `count` ignores the limit and filters, and `more` indicates further r
 });
 
 test('[E6] a range read can be sorted by a field other than the key, in ascending order by default', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   for (const [key, value] of [
     ['a', '3'],
     ['b', '1'],
@@ -139,7 +139,7 @@ test('[E9] a put rejects an unknown lease and invalid uses of ignoreValue or ign
 });
 
 test('[E10] operations in nested transactions count towards the operation limit', () => {
-  const store = new Store(platform, { txnOperationsMax: 3 });
+  const store = new StateMachine(platform, { txnOperationsMax: 3 });
   const three = [range('a'), range('b'), range('c')];
   assert.equal(apply(store, txn([], three)).kind, 'txn');
   refusedWith(apply(store, txn([], [...three, range('d')])), 'too-many-operations');
@@ -148,7 +148,7 @@ test('[E10] operations in nested transactions count towards the operation limit'
 });
 
 test('[E11] a transaction branch cannot put the same key twice, or both put and delete it', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const refused = (...operations: Parameters<typeof txn>[1]): void =>
     refusedWith(apply(store, txn([], operations)), 'duplicate-key');
   refused(put('a', '1'), put('a', '2'));
@@ -368,7 +368,7 @@ test('revision numbers larger than 32 bits work in commands, snapshots and reads
 });
 
 test('a small store uses small slabs, and a large store uses full-size slabs', () => {
-  const store = new Store(platform, { collectEvents: false });
+  const store = new StateMachine(platform, { collectEvents: false });
   const value = 'x'.repeat(1024);
   apply(store, put('first', value));
   assert.equal(store.slabBytes, 64 * 1024);
@@ -378,7 +378,7 @@ test('a small store uses small slabs, and a large store uses full-size slabs', (
 });
 
 test('slab memory stays bounded when all keys are overwritten repeatedly', () => {
-  const store = new Store(platform, { slabBytes: 4096, collectEvents: false });
+  const store = new StateMachine(platform, { slabBytes: 4096, collectEvents: false });
   const held = store.freeze();
   for (let round = 0; round < 40; round++) {
     for (let key = 0; key < 200; key++) apply(store, put(`key ${key}`, `${round}`.padEnd(100, '.')));

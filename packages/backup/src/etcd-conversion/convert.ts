@@ -5,7 +5,7 @@
 
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '@quorate/io/node';
-import { StateMachine } from '@quorate/replica';
+import { ReplicatedState } from '@quorate/replica';
 import { SnapshotUnframer } from '@quorate/wal';
 import { conversionWarnings, etcdDatabaseOf } from './to-etcd.js';
 
@@ -17,7 +17,7 @@ export interface EtcdConversion {
 
 /** The blocks of the backup are checked, and its SHA-256 is not. `bytes` is its approximate size. */
 export async function convertToEtcd(backup: AsyncIterable<Uint8Array>, bytes: number): Promise<EtcdConversion> {
-  const loader = StateMachine.loader(nodePlatform);
+  const loader = ReplicatedState.loader(nodePlatform);
   loader.expect(bytes);
   const unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block) => loader.push(block));
   for await (const piece of backup) unframer.push(piece);

@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
 import type { TraceEvents } from '@quorate/io';
 import { MemberList } from '@quorate/replica';
-import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/state-machine';
+import { type Command, REVISION_MAX, type StateMachine, SYSTEM } from '@quorate/state-machine';
 import { ArchiveError } from '../common/errors.js';
 import { restoredRevision } from '../common/options.js';
 import type { RebuildResult } from './rebuild.js';
@@ -66,7 +66,7 @@ export function memberListWithParentTimeline({
   return MemberList.of([], branch, state.memberList.places);
 }
 
-function applyAsSystem(store: Store, operation: Command['operation']): void {
+function applyAsSystem(store: StateMachine, operation: Command['operation']): void {
   const { response } = store.apply({ operation, limits: undefined, author: SYSTEM });
   assert(response.kind !== 'error', `the restored store rejected an operation of kind ${operation.kind}`);
 }

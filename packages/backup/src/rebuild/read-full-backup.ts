@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { messageOf } from '@quorate/api/common';
 import { nodePlatform } from '@quorate/io/node';
-import { StateMachine, StateStream } from '@quorate/replica';
+import { ReplicatedState, StateStream } from '@quorate/replica';
 import { StateReader, type StateSink } from '@quorate/state-machine';
 import { VERSIONS } from '@quorate/transport/wire';
 import { type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
@@ -79,9 +79,9 @@ export async function readFullBackup(
 export async function loadFullBackup(
   reader: RestoreReader,
   pause: () => Promise<void>,
-): Promise<{ readonly state: StateMachine; readonly memberId: number }> {
+): Promise<{ readonly state: ReplicatedState; readonly memberId: number }> {
   const { name, parts } = reader.full;
-  const loader = StateMachine.loader(nodePlatform);
+  const loader = ReplicatedState.loader(nodePlatform);
   loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
   const { metadata, ids } = await readFullBackup(reader, (block) => loader.push(block), pause);
   while (withDamageError(name, () => loader.prepare())) await pause();

@@ -13,7 +13,7 @@ import {
   containsCommand,
   decodeCheckResult,
   ReplaySweeper,
-  type StateMachine,
+  type ReplicatedState,
 } from '@quorate/replica';
 import { tryDecodeCommand } from '@quorate/state-machine';
 import { ArchiveError } from '../common/errors.js';
@@ -42,7 +42,7 @@ export interface RebuildOptions extends ArchiveReadOptions {
   /** Lets other work run. A simulation replaces it. Default: setImmediate(). */
   readonly pause?: (() => Promise<void>) | undefined;
   /** Log indexes at which the replay calls `visit`. */
-  readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
+  readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: ReplicatedState): Promise<void> } | undefined;
   /** Receives the result of each consistency check that the replayed entries record. */
   readonly checked?: ((check: CheckRecord) => void) | undefined;
   /** Whether the caller restores the users too, and must be warned if a revision leaves changes of them out. */
@@ -55,7 +55,7 @@ export interface RebuildOptions extends ArchiveReadOptions {
 
 export interface RebuildResult {
   /** The state exactly as the cluster had it, with its history and members. */
-  readonly state: StateMachine;
+  readonly state: ReplicatedState;
   readonly moment: Moment;
   readonly timeline: string;
   /**
@@ -200,7 +200,7 @@ export function currentTimeline(catalog: Catalog): Timeline | ArchiveError {
 }
 
 class Replay {
-  readonly #state: StateMachine;
+  readonly #state: ReplicatedState;
   readonly #targetRevision: number;
   readonly #pause: () => Promise<void>;
   readonly #breakpoints: RebuildOptions['stops'];
@@ -208,7 +208,7 @@ class Replay {
   readonly #garbage: ReplaySweeper;
 
   constructor(
-    state: StateMachine,
+    state: ReplicatedState,
     lastRevision: number,
     pause: () => Promise<void>,
     stops: RebuildOptions['stops'],

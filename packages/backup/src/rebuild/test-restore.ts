@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
-import type { CheckRecord, StateMachine } from '@quorate/replica';
+import type { CheckRecord, ReplicatedState } from '@quorate/replica';
 import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
@@ -110,7 +110,7 @@ async function replay(
 
   const checks: CheckRecord[] = [];
   let unmatched: NamedManifest | undefined;
-  const visit = async (state: StateMachine): Promise<void> => {
+  const visit = async (state: ReplicatedState): Promise<void> => {
     const hash = await hashOf(state);
     unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
   };
@@ -193,7 +193,7 @@ async function splitAtGaps(
   return [...ranges, { fulls }];
 }
 
-async function hashOf(state: StateMachine): Promise<string> {
+async function hashOf(state: ReplicatedState): Promise<string> {
   const hash = createHash('sha256');
   const frozen = state.freeze();
   const chunks = frozen.chunks();

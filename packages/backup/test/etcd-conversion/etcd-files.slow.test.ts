@@ -16,22 +16,22 @@ import { nodePlatform } from '@quorate/io/node';
 import { LOCKED_HASH } from '@quorate/io/passwords';
 import { inspectSnapshot } from '@quorate/member';
 import { piecesOf } from '@quorate/member/internal';
-import { framedState, StateMachine } from '@quorate/replica';
-import type { Store } from '@quorate/state-machine';
+import { framedState, ReplicatedState } from '@quorate/replica';
+import type { StateMachine } from '@quorate/state-machine';
 import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
 import { SnapshotUnframer } from '@quorate/wal';
 import { spoolEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
 import { conversionWarnings, etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { change, IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
 
-async function loaded(file: Parameters<typeof piecesOf>[0]): Promise<StateMachine> {
-  const loader = StateMachine.loader(nodePlatform);
+async function loaded(file: Parameters<typeof piecesOf>[0]): Promise<ReplicatedState> {
+  const loader = ReplicatedState.loader(nodePlatform);
   const unframer = new SnapshotUnframer(nodePlatform, 'the file', (block) => loader.push(block));
   for await (const piece of piecesOf(file)) unframer.push(piece);
   return loader.finish(unframer.finish().metadata);
 }
 
-function bytesOf(state: StateMachine): Buffer {
+function bytesOf(state: ReplicatedState): Buffer {
   const frozen = state.freeze();
   const bytes = Buffer.concat([...framedState(nodePlatform, IDS, frozen.metadata, frozen.chunks())]);
   frozen.release();
@@ -39,7 +39,7 @@ function bytesOf(state: StateMachine): Buffer {
 }
 
 /** The keys at the first, a middle and the last revision. */
-function pastOf(store: Store): unknown[] {
+function pastOf(store: StateMachine): unknown[] {
   const first = Math.max(1, store.compactRevision);
   const revisions = [first, Math.ceil((first + store.revision) / 2), store.revision];
   return revisions.map((revision) => store.range(range('\0', '\0', { revision })));

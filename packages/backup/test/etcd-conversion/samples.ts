@@ -3,8 +3,8 @@
 import { META } from '@quorate/etcd-files/bolt-format';
 import { nodePlatform } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { MemberList, StateMachine } from '@quorate/replica';
-import { Store } from '@quorate/state-machine';
+import { MemberList, ReplicatedState } from '@quorate/replica';
+import { StateMachine } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
 import { apply, del, put, txn } from '@quorate/testkit/common/store';
 import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
@@ -22,7 +22,7 @@ export function randomOf(seed: number): (bound: number) => number {
   };
 }
 
-export function change(store: Store, random: (bound: number) => number): void {
+export function change(store: StateMachine, random: (bound: number) => number): void {
   const key = (): string => `k${'\xff\0x'[random(3)]}${random(40)}`;
   const value = (): string => 'v'.repeat(random(50) === 0 ? random(40_000) : random(300));
   const lease = BigInt(random(9) - 2) * 0x0fff_ffff_ffff_fff1n;
@@ -39,8 +39,8 @@ export function change(store: Store, random: (bound: number) => number): void {
   apply(store, (changes[random(changes.length)] as (typeof changes)[number])());
 }
 
-export function sampleState(seed: number, changes: number): StateMachine {
-  const store = new Store(nodePlatform);
+export function sampleState(seed: number, changes: number): ReplicatedState {
+  const store = new StateMachine(nodePlatform);
   store.raiseClusterVersion(SINCE.revisionDates);
   const random = randomOf(seed);
   for (const operation of [
@@ -53,11 +53,11 @@ export function sampleState(seed: number, changes: number): StateMachine {
     apply(store, { kind: 'auth', ...operation });
   }
   for (let count = 0; count < changes; count++) change(store, random);
-  return new StateMachine(nodePlatform, store, new MemberList(), { index: 9, term: 2, config: EMPTY_CONFIG });
+  return new ReplicatedState(nodePlatform, store, new MemberList(), { index: 9, term: 2, config: EMPTY_CONFIG });
 }
 
 /** Returns the database without its appendix, as etcd would hand it back. */
-export function plainDatabaseOf(state: StateMachine): Buffer {
+export function plainDatabaseOf(state: ReplicatedState): Buffer {
   const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);
   return file.subarray(0, Number(file.readBigUInt64LE(META.pages)) * file.readUInt32LE(META.pageBytes));
 }

@@ -1,7 +1,7 @@
 /** Writes a continuous backup of made-up commands, with fixed dates and without a running member. */
 import { createHash } from 'node:crypto';
 import { nodePlatform } from '@quorate/io/node';
-import { bootstrapBatch, encodeCheckResult, encodeVersionEntry, StateMachine } from '@quorate/replica';
+import { bootstrapBatch, encodeCheckResult, encodeVersionEntry, ReplicatedState } from '@quorate/replica';
 import { type Command, encodeCommand } from '@quorate/state-machine';
 import { VERSIONS } from '@quorate/transport/wire';
 import { SnapshotFramer } from '@quorate/wal';
@@ -20,7 +20,7 @@ export function put(key: string, value: string, lease = 0n): Command['operation'
   return { kind: 'put', key, value: Buffer.from(value), lease, ...flags };
 }
 
-export function bytesOf(state: StateMachine): Buffer {
+export function bytesOf(state: ReplicatedState): Buffer {
   const frozen = state.freeze();
   const chunks = frozen.chunks();
   const all: Buffer[] = [];
@@ -31,7 +31,7 @@ export function bytesOf(state: StateMachine): Buffer {
 
 export class History {
   readonly archive: Archive;
-  readonly state: StateMachine = new StateMachine(nodePlatform);
+  readonly state: ReplicatedState = new ReplicatedState(nodePlatform);
   readonly timeline: TimelineRecord;
   timeMs: number = START_MS;
   #previous: LogLink | undefined;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { nodePlatform } from '@quorate/io/node';
 import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
-import { type ReplicaOptions, StateMachine } from '@quorate/replica';
+import { type ReplicaOptions, ReplicatedState } from '@quorate/replica';
 import { VirtualCluster, type VirtualMember } from '@quorate/replica/virtual-cluster';
 import { VERSIONS } from '@quorate/transport/wire';
 import { SnapshotUnframer } from '@quorate/wal';
@@ -177,9 +177,9 @@ export async function restored(
   archive: Archive,
   target: RestoreTarget,
   options: ArchiveReadOptions = {},
-): Promise<StateMachine> {
+): Promise<ReplicatedState> {
   const reading = await RestoreReader.open(archive, await readCatalog(archive), target, options);
-  const loader = StateMachine.loader(nodePlatform);
+  const loader = ReplicatedState.loader(nodePlatform);
   const unframer = new SnapshotUnframer(nodePlatform, 'the full', (block) => loader.push(block));
   for await (const part of reading.state()) unframer.push(part);
   const state = loader.finish(unframer.finish().metadata);

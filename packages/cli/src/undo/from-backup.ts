@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { type Archive, type Catalog, containsUpload, type RestoreTarget, readCatalog, rebuild } from '@quorate/backup';
 import type { MemberStatus } from '@quorate/member';
 import { memberIdText } from '@quorate/server/common';
-import { rangeOf, type Store } from '@quorate/state-machine';
+import { rangeOf, type StateMachine } from '@quorate/state-machine';
 import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { type BucketFlags, bucketSettings, refuseFutureTimestamps, warn, withBucket } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -154,7 +154,7 @@ export async function statusOf(context: CommandContext): Promise<MemberStatus | 
 }
 
 /** Yields the keys under a prefix. Revision 0 is the latest. */
-export async function* keysOf(store: Store, prefix: Buffer, revision = 0): OrderedKeys {
+export async function* keysOf(store: StateMachine, prefix: Buffer, revision = 0): OrderedKeys {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(prefix.toString('latin1')));
   const walk = store.walkRange(rangeOf(key || '\0', rangeEnd, { revision }));
   if ('kind' in walk) throw new Error(`the backup's keys cannot be read: ${walk.code}`);

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, ClientStore, type KeyValue, op } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/member';
-import { NO_LEASE, type RangeOperation, type Store } from '@quorate/state-machine';
+import { NO_LEASE, type RangeOperation, type StateMachine } from '@quorate/state-machine';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
 import { CopyBatch } from '../../src/migrate/batch.js';
@@ -22,7 +22,7 @@ import { MigrationTarget } from '../../src/migrate/target.js';
  */
 function otherEtcd(door: MemberDoor): MemberDoor {
   const store = door.store();
-  const range = (operation: RangeOperation): ReturnType<Store['range']> => {
+  const range = (operation: RangeOperation): ReturnType<StateMachine['range']> => {
     const response = store.range(operation);
     if (response.kind === 'error' || !operation.keysOnly) return response;
     return { ...response, keyValues: response.keyValues.map((one) => ({ ...one, lease: NO_LEASE })) };

@@ -4,7 +4,7 @@
  */
 
 import { failure, type Result, success } from '@quorate/replica';
-import { type PutOperation, rangeOf, type Store } from '@quorate/state-machine';
+import { type PutOperation, rangeOf, type StateMachine } from '@quorate/state-machine';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
 
 const REVISION_UNAVAILABLE = failure(
@@ -21,7 +21,7 @@ export function withoutPrevious(door: ServedDoor, put: PutOperation): PutOperati
   return door instanceof UserDoor && door.refusalOf(put) !== undefined ? put : { ...put, returnPrevious: false };
 }
 
-export function hasCreated(store: Store, key: string, revision: number): Result<boolean> {
+export function hasCreated(store: StateMachine, key: string, revision: number): Result<boolean> {
   if (store.revision < revision) return REVISION_UNAVAILABLE;
   let found = store.get(key);
   // The key may have been deleted between a put and its retry.

@@ -18,9 +18,9 @@ import {
   type LongListener,
   type ReadDone,
   type Replica,
+  type ReplicatedState,
   type Result,
   type StateEncoder,
-  type StateMachine,
   stopping,
   success,
 } from '@quorate/replica';
@@ -30,7 +30,7 @@ import {
   type ErrorResponse,
   encodeCommand,
   type Response,
-  type Store,
+  type StateMachine,
   type StoreHash,
 } from '@quorate/state-machine';
 import type { ClusterAndMemberIds } from '@quorate/wal';
@@ -179,7 +179,7 @@ export class ReplicaDoor implements ServedDoor {
     return voters.length + learners.length > 1;
   }
 
-  store(): Store {
+  store(): StateMachine {
     return this.#replica.state.store;
   }
 
@@ -349,7 +349,7 @@ function rethrow(error: unknown): never {
  */
 export function backupOf(
   ids: ClusterAndMemberIds,
-  { position, memberList, store }: Pick<StateMachine, 'position' | 'memberList' | 'store'>,
+  { position, memberList, store }: Pick<ReplicatedState, 'position' | 'memberList' | 'store'>,
   encode: StateEncoder = encodeBackup,
 ): StateSnapshot {
   const view = store.freeze();

@@ -3,7 +3,7 @@
  * door.
  */
 
-import { type Store, SYSTEM } from '@quorate/state-machine';
+import { type StateMachine, SYSTEM } from '@quorate/state-machine';
 import type { MemberDoor } from './interface/api.js';
 import { type ServedDoor, UserDoor } from './user-door.js';
 
@@ -18,6 +18,6 @@ export function privilegedDoor(door: MemberDoor): ServedDoor {
 }
 
 /** Returns the member's own store, whichever door this is. That store checks no permission. */
-export function uncheckedStoreOf(door: Pick<MemberDoor, 'rights'>): Store {
-  return door.rights() as Store;
+export function uncheckedStoreOf(door: Pick<MemberDoor, 'rights'>): StateMachine {
+  return door.rights() as StateMachine;
 }

@@ -20,7 +20,7 @@ import { dirname, join } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';
-import type { StateMachine } from '@quorate/replica';
+import type { ReplicatedState } from '@quorate/replica';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { backupOf } from './door.js';
 import { rescuedFileName } from './start/rescued-files.js';
@@ -40,7 +40,7 @@ const RESTORE_ADVICE =
   'Under quorate-etcd, follow "Restore several members at once" in docs/operating/restoring.md with that backup';
 
 /** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
-export function rescue(state: StateMachine, member: RescuedMember): string {
+export function rescue(state: ReplicatedState, member: RescuedMember): string {
   const { dir, memberId, name, peerAddress, startIndex } = member;
   const isAlone = state.config.voters.every((id) => id === memberId);
   const peerUrls = state.memberList.get(memberId)?.peerUrls?.join() || `http://${peerAddress}`;
@@ -78,7 +78,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
   return `No backup could be saved (${failures.join('; ')}). ${advice}`;
 }
 
-function writeBackup(file: string, state: StateMachine, { clusterId, memberId }: ClusterAndMemberIds): void {
+function writeBackup(file: string, state: ReplicatedState, { clusterId, memberId }: ClusterAndMemberIds): void {
   const fd = openSync(file, 'wx', 0o600);
   try {
     const backup = backupOf({ clusterId, memberId }, state);

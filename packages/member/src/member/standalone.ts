@@ -13,15 +13,22 @@ import {
   type LongListener,
   MemberList,
   type ReplicaCounters,
+  type ReplicatedState,
   type Result,
-  type StateMachine,
   singleMemberCheck,
   stopping,
   success,
   WATCH_SLICE,
   zeroCounters,
 } from '@quorate/replica';
-import { type ApplyResult, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/state-machine';
+import {
+  type ApplyResult,
+  type Command,
+  decodeCommand,
+  type Response,
+  StateMachine,
+  WatchHub,
+} from '@quorate/state-machine';
 import { withPeriodKeys } from '@quorate/state-machine/write/limit-periods';
 import { VERSIONS } from '@quorate/transport/wire';
 import { ValidatingMember } from './arguments/member.js';
@@ -73,9 +80,9 @@ export class Standalone implements BareMember {
    * The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests
    * expect.
    */
-  readonly #store: Store;
+  readonly #store: StateMachine;
   /** The state that a read-only member shows. */
-  readonly #copy: StateMachine | undefined;
+  readonly #copy: ReplicatedState | undefined;
   readonly #watches: WatchHub;
   readonly #counters: ReplicaCounters = zeroCounters();
   readonly #nowMs: () => number;
@@ -96,10 +103,10 @@ export class Standalone implements BareMember {
     faulted: (error: unknown) => void,
     testNowMs?: () => number,
     dateMs: () => number = () => Date.now(),
-    copy?: StateMachine,
+    copy?: ReplicatedState,
   ) {
     this.#copy = copy;
-    this.#store = copy?.store ?? new Store(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
+    this.#store = copy?.store ?? new StateMachine(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
     this.#nowMs = testNowMs ?? (() => systemClock.nowMs());
     this.#dateMs = dateMs;
     this.#startMs = this.#nowMs();
@@ -121,7 +128,7 @@ export class Standalone implements BareMember {
   }
 
   /** Serves a state that was read from files. Its time stands still, so no lease expires. */
-  static readOnly(copy: StateMachine, faulted: (error: unknown) => void): Standalone {
+  static readOnly(copy: ReplicatedState, faulted: (error: unknown) => void): Standalone {
     return new Standalone('copy', '', faulted, () => 0, undefined, copy);
   }
 
@@ -131,7 +138,7 @@ export class Standalone implements BareMember {
     this.#store.raiseClusterVersion(VERSIONS.highest);
   }
 
-  store(): Store {
+  store(): StateMachine {
     return this.#store;
   }
 
@@ -326,7 +333,7 @@ export class Standalone implements BareMember {
     };
   }
 
-  #savedState(store: Store): Parameters<typeof backupOf>[1] {
+  #savedState(store: StateMachine): Parameters<typeof backupOf>[1] {
     const position = { index: this.#applied, term: 0, config: { ...EMPTY_CONFIG, voters: [MEMBER_ID] } };
     return { position, memberList: new MemberList(), store };
   }

@@ -2,7 +2,7 @@
 
 import { nodePlatform } from '@quorate/io/node';
 import { ALARM_CLEAR_FRACTION, EXPIRED_AT_ONCE_MAX, QUOTA_RESERVE_BYTES } from '@quorate/replica';
-import { type Command, costOf, encodeCommand, type Store } from '@quorate/state-machine';
+import { type Command, costOf, encodeCommand, type StateMachine } from '@quorate/state-machine';
 import { historyBytesWithin } from './arguments/memory-quota.js';
 
 export class TestQuota {
@@ -15,7 +15,7 @@ export class TestQuota {
   }
 
   /** Whether the store has room for a command. The history counts as free, because a compaction would free it. */
-  admits(store: Store, command: Command): boolean {
+  admits(store: StateMachine, command: Command): boolean {
     const valueBytesOf = (key: string): number => store.get(key)?.value.length ?? 0;
     const cost = costOf(nodePlatform, encodeCommand(nodePlatform, command), valueBytesOf, store.clusterVersion);
     if (cost.bytes === 0) return true;
@@ -28,7 +28,7 @@ export class TestQuota {
   }
 
   /** Returns a command with which a leader would now free memory, if any. */
-  cleanUpOf(store: Store): Command['operation'] | undefined {
+  cleanUpOf(store: StateMachine): Command['operation'] | undefined {
     const leases = store.abandonedLeases(EXPIRED_AT_ONCE_MAX);
     if (leases.length > 0) return { kind: 'lease-expire', leases, timeMs: 0 };
     const isDue = store.historyBytes > historyBytesWithin(this.bytesMax) && store.compactRevision < store.revision;

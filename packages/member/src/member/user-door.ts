@@ -29,7 +29,7 @@ import {
   type NamedAuthor,
   PlainPutReader,
   type Response,
-  type Store,
+  type StateMachine,
   SYSTEM,
   tryDecodeCommand,
   withAuthor,
@@ -63,8 +63,8 @@ export interface Caller {
  * values.
  */
 export type ServedStore = StoreReader &
-  Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'leaseKeyCount'> & {
-    readonly dates?: Store['dates'] | undefined;
+  Pick<StateMachine, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'leaseKeyCount'> & {
+    readonly dates?: StateMachine['dates'] | undefined;
   };
 
 type Done = (result: Result<Response>) => void;

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { setImmediate as setImmediatePromise } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { nodePlatform } from '@quorate/io/node';
-import { putOf, rangeOf, Store } from '@quorate/state-machine';
+import { putOf, rangeOf, StateMachine } from '@quorate/state-machine';
 import { longResultOf } from '../../src/embedded/long-results.js';
 import { openStandalone } from '../../src/index.js';
 
@@ -65,7 +65,7 @@ test('a deletion that returns many previous values does not block other work', a
 });
 
 test('a delete reports `answer-too-large` if the previous values that it returns do not fit in the heap', async () => {
-  const store = new Store(nodePlatform);
+  const store = new StateMachine(nodePlatform);
   for (let index = 0; index < KEYS; index++) {
     store.apply({ operation: putOf(`k${index}`, new Uint8Array(1)), limits: undefined });
   }

@@ -122,13 +122,13 @@ const TRANSACTIONS = 110_000;
  */
 const LOADER = `
   import { nodePlatform } from ${JSON.stringify(import.meta.resolve('@quorate/io/node'))};
-  import { putOf, Store } from ${JSON.stringify(import.meta.resolve('@quorate/state-machine'))};
-  const store = new Store(nodePlatform);
+  import { putOf, StateMachine } from ${JSON.stringify(import.meta.resolve('@quorate/state-machine'))};
+  const store = new StateMachine(nodePlatform);
   for (let n = 0; n < ${TRANSACTIONS}; n++) {
     const success = [putOf('b' + n, new Uint8Array(1)), putOf('a' + n, new Uint8Array(1))];
     store.apply({ operation: { kind: 'txn', compares: [], success, failure: [] } });
   }
-  const loader = Store.loader(nodePlatform);
+  const loader = StateMachine.loader(nodePlatform);
   const chunks = store.freeze().chunks();
   for (let chunk; (chunk = chunks.next(65_536)); ) loader.push(chunk);
   console.log(JSON.stringify([loader.finish().revision, store.revision]));

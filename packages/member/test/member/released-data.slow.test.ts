@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { FileDisk, nodePlatform } from '@quorate/io/node';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { waitUntil } from '@quorate/testkit';
 import { VERSIONS } from '@quorate/transport/wire';
 import { recoverWal } from '@quorate/wal';
@@ -76,7 +76,7 @@ test('[D1] a log written by version 0.1.0 opens even if its entries precede the 
   }));
 
 /** Returns the id of each lease, followed by its user. */
-function leasesIn(store: Pick<Store, 'leases'>): string[] {
+function leasesIn(store: Pick<StateMachine, 'leases'>): string[] {
   return store
     .leases()
     .map(({ lease, user = '' }) => `${lease}${user}`)
@@ -168,7 +168,7 @@ test('data from version 0.5.0 opens intact, and only changes made after the upgr
         ['key false', 'leased true', 'logged false'],
       );
       assert.equal((await member.kv.get('key', { revision: 2 }))?.value.toString(), 'old');
-      const { dates } = member.door.store() as Store;
+      const { dates } = member.door.store() as StateMachine;
       assert.equal(dates.dateOf(8), undefined);
       assert.ok((dates.dateOf(revision) ?? 0) > startMs - 1000);
     } finally {

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { type DiskDone, DiskError, LockRenewer } from '@quorate/io';
 import { RestoredDirectory } from '@quorate/replica';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
 
@@ -215,7 +215,7 @@ describe('restore()', () => {
     });
     assert.equal(compacted, 1_402);
     assert.equal((await member.kv.put('key7', 'x')).revision, 1_403);
-    (member.door.store() as Store).checkInvariants();
+    (member.door.store() as StateMachine).checkInvariants();
     await member.close();
   });
 

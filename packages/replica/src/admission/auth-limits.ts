@@ -6,7 +6,7 @@
  * flight. The state machine does not enforce the limit, because existing logs must replay with the same results.
  */
 import { pluralize } from '@quorate/common/plural';
-import { type AuthChange, type AuthState, isSameRange, ROOT, type Store } from '@quorate/state-machine';
+import { type AuthChange, type AuthState, isSameRange, ROOT, type StateMachine } from '@quorate/state-machine';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
 
@@ -52,7 +52,7 @@ export class AuthLimits {
    * Checks on the leader whether `user` may have another lease. The user's `pending` grants count as leases. Waiting
    * for their outcome would hold up all later writes, so that any user could stall the cluster with grants that fail.
    */
-  checkLease(store: Store, user: string, pending: number): Failure | undefined {
+  checkLease(store: StateMachine, user: string, pending: number): Failure | undefined {
     const leases = store.usageOf(user).leases + pending;
     if (leases < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
     const message =

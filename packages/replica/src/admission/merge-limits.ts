@@ -6,7 +6,7 @@
  *
  * A merge above 250 kB waits for earlier writes of its key, and later writes wait for the merge.
  */
-import type { Key, PutOperation, Store } from '@quorate/state-machine';
+import type { Key, PutOperation, StateMachine } from '@quorate/state-machine';
 import { type Failure, failure } from '../common/failure.js';
 
 /**
@@ -41,7 +41,7 @@ function propertiesIn(json: Uint8Array): number {
 
 /** Refuses JSON merges that are too large. Returns `wait` if the values are large, and depend on unapplied entries. */
 export function checkMerges(
-  store: Store,
+  store: StateMachine,
   merges: readonly PutOperation[],
   pending: PendingValues,
 ): Failure | 'wait' | undefined {

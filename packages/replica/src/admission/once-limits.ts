@@ -8,7 +8,7 @@
  * A marker needs a lease that the same user was granted for at most TTL_SECONDS_MAX, and has no `ttlMs`. A permission
  * on all of `quorate/once/` lifts that rule.
  */
-import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/state-machine';
+import { type ErrorResponse, type LeaseId, putOf, ROOT, type StateMachine } from '@quorate/state-machine';
 import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/state-machine/keyspace/marker-usage';
 import { SINCE } from '@quorate/state-machine/model/features';
 import type { MarkerPuts } from '@quorate/state-machine/write/cost';
@@ -40,7 +40,7 @@ const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'leas
  * the markers' prefix may put any key there.
  */
 export function checkMarkerLeases(
-  store: Store,
+  store: StateMachine,
   { author, puts }: MarkerPuts,
   hasPendingLongGrant: (lease: LeaseId) => boolean,
 ): Result<ErrorResponse> | undefined {
@@ -60,7 +60,7 @@ export function checkMarkerLeases(
  * thus fill half of the space.
  */
 export function checkMarkerMemory(
-  store: Store,
+  store: StateMachine,
   user: string,
   pending: MarkerUsage,
   free: MarkerUsage,

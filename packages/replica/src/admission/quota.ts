@@ -35,7 +35,7 @@
  * rejected write would fit. Without this margin, the next put would raise the alarm again. If an operator raised the
  * alarm while the store had free space, the alarm stays active.
  */
-import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/state-machine';
+import { type Alarm, type Cost, type ErrorResponse, type StateMachine } from '@quorate/state-machine';
 import {
   ALARM_CLEAR_FRACTION,
   COMMAND_BYTES_MAX,
@@ -72,13 +72,13 @@ export class Quota {
    */
   #isReserveLow = false;
 
-  constructor(options: QuotaOptions, store: Store) {
+  constructor(options: QuotaOptions, store: StateMachine) {
     this.#options = options;
     this.#computeLimits(store);
   }
 
   /** Replaces the limits. review() then clears an alarm for which the store has become small enough. */
-  configure(options: QuotaOptions, store: Store): void {
+  configure(options: QuotaOptions, store: StateMachine): void {
     this.#options = options;
     this.#computeLimits(store);
   }
@@ -96,7 +96,7 @@ export class Quota {
    * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because
    * a compaction frees it.
    */
-  freeSpaceOf(store: Store, reserved: MemoryCost): Pick<MemoryCost, 'bytes' | 'heapBytes'> {
+  freeSpaceOf(store: StateMachine, reserved: MemoryCost): Pick<MemoryCost, 'bytes' | 'heapBytes'> {
     if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
     return {
       bytes: this.#bytesMax - store.bytes + store.historyBytes - reserved.bytes,
@@ -105,7 +105,11 @@ export class Quota {
   }
 
   /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
-  check(store: Store, cost: MemoryCost & { readonly usesReserve?: boolean }, reserved: MemoryCost): QuotaVerdict {
+  check(
+    store: StateMachine,
+    cost: MemoryCost & { readonly usesReserve?: boolean },
+    reserved: MemoryCost,
+  ): QuotaVerdict {
     if (cost.bytes === 0) {
       this.#isReserveLow ||= cost.usesReserve === true;
       return 'fits';
@@ -138,7 +142,7 @@ export class Quota {
    * Whether to compact all history to free the reserve above the quota. False while the store has free space, however
    * much a write has asked for.
    */
-  isReserveLow(store: Store): boolean {
+  isReserveLow(store: StateMachine): boolean {
     this.#isReserveLow &&= !this.#hasSpace(store, 0);
     return this.#isReserveLow;
   }
@@ -160,7 +164,7 @@ export class Quota {
    * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on
    * the first tick of its term.
    */
-  review(store: Store, isNew: boolean): Alarm | undefined {
+  review(store: StateMachine, isNew: boolean): Alarm | undefined {
     if (isNew) {
       this.#computeLimits(store);
       this.#rejectedWriteBytes = 0;
@@ -180,7 +184,7 @@ export class Quota {
   }
 
   /** Whether a no-space alarm stays active only because of the store's history. */
-  isFullOfHistory(store: Store): boolean {
+  isFullOfHistory(store: StateMachine): boolean {
     return noSpaceAlarms(store).length > 0 && !this.#hasSpace(store, 0) && this.#hasSpace(store, store.historyBytes);
   }
 
@@ -188,7 +192,7 @@ export class Quota {
    * Whether the store has enough free space to clear the alarm, once `freedBytes` are freed. They may all be on the
    * heap.
    */
-  #hasSpace({ bytes, heapBytes }: Store, freedBytes: number): boolean {
+  #hasSpace({ bytes, heapBytes }: StateMachine, freedBytes: number): boolean {
     return (
       this.#bytesMax < 0 ||
       (bytes - freedBytes <
@@ -197,7 +201,7 @@ export class Quota {
     );
   }
 
-  #computeLimits(store: Store): void {
+  #computeLimits(store: StateMachine): void {
     const {
       quotaBytes,
       quotaGrownBytes,
@@ -222,7 +226,7 @@ function raisedLimit(bytes: number, bound: number, boundMax: number = bound): nu
   return bound < 0 ? bound : Math.max(bound, Math.min(boundMax, Math.ceil(bytes * QUOTA_GROWTH)));
 }
 
-function noSpaceAlarms(store: Store): readonly Alarm[] {
+function noSpaceAlarms(store: StateMachine): readonly Alarm[] {
   const alarms = store.alarms();
   // This runs on every write, so avoid allocating when there are no alarms.
   return alarms.length === 0 ? alarms : alarms.filter(({ alarm }) => alarm === 'no-space');

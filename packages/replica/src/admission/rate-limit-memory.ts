@@ -7,7 +7,7 @@
  *
  * The size of all limits is estimated from the new key's length, so an unusually long name is refused sooner.
  */
-import type { Author, PutOperation, Store } from '@quorate/state-machine';
+import type { Author, PutOperation, StateMachine } from '@quorate/state-machine';
 import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { PACKED_BYTES_MAX } from '@quorate/state-machine/keyspace/key-table';
 import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from '@quorate/state-machine/keyspace/keyspace';
@@ -35,7 +35,7 @@ interface Usage {
 
 /** Whether the keys that these rate-limit checks add fit into their share. `free` is the unused part of the quota. */
 export function hasSpaceForRateLimits(
-  store: Store,
+  store: StateMachine,
   puts: readonly PutOperation[],
   free: Usage,
   author?: Author,
@@ -48,7 +48,7 @@ export function hasSpaceForRateLimits(
   return beyond.every((put) => isWithinShare(LIGHT_USER_SHARE, store, put, free)) && isLightUser(store, author);
 }
 
-function isWithinShare(share: number, store: Store, { key }: PutOperation, free: Usage): boolean {
+function isWithinShare(share: number, store: StateMachine, { key }: PutOperation, free: Usage): boolean {
   const fits = (bytes: number, heapBytes: number): boolean =>
     bytes <= share * (bytes + free.bytes) && heapBytes <= share * (heapBytes + free.heapBytes);
   const usedBytes = store.bytes - store.historyBytes;
@@ -67,7 +67,7 @@ function hasOneKey({ update }: PutOperation): boolean {
   return update?.tokens !== undefined || update?.bounds !== undefined;
 }
 
-function addsKey({ keyspace }: Store, put: PutOperation): boolean {
+function addsKey({ keyspace }: StateMachine, put: PutOperation): boolean {
   const { key, update } = put;
   const { tree, versions, slots } = keyspace;
   if (hasOneKey(put)) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) === 0;
@@ -77,7 +77,7 @@ function addsKey({ keyspace }: Store, put: PutOperation): boolean {
 }
 
 /** A key records no owner, so all rate-limit keys that a user may read count as that user's. */
-function isLightUser(store: Store, author: Author | undefined): boolean {
+function isLightUser(store: StateMachine, author: Author | undefined): boolean {
   const intervals = store.readableBy(author)?.within(prefixInterval(LIMITS_PREFIX));
   if (intervals === undefined) return false;
   const { tree, versions, slots } = store.keyspace;

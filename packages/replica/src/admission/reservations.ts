@@ -9,7 +9,7 @@
 
 import type { Platform } from '@quorate/io';
 import type { Entry } from '@quorate/raft';
-import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type Store } from '@quorate/state-machine';
+import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type StateMachine } from '@quorate/state-machine';
 import type { MarkerUsage } from '@quorate/state-machine/keyspace/marker-usage';
 import { containsCommand } from '../common/log-entries.js';
 import { TTL_SECONDS_MAX } from './once-limits.js';
@@ -27,7 +27,7 @@ interface PendingMarkers extends MarkerUsage {
 
 export class Reservations {
   readonly #platform: Platform;
-  readonly #store: () => Store;
+  readonly #store: () => StateMachine;
   #term: number | undefined;
   #olderBatch = new Cost();
   #newerBatch = new Cost();
@@ -48,7 +48,7 @@ export class Reservations {
   #olderChecks: Map<Key, PutUpdate> | undefined;
   #newerChecks: Map<Key, PutUpdate> | undefined;
 
-  constructor(platform: Platform, store: () => Store) {
+  constructor(platform: Platform, store: () => StateMachine) {
     this.#platform = platform;
     this.#store = store;
   }

@@ -13,7 +13,7 @@ import {
   encodeCommand,
   type PutOperation,
   type Response,
-  type Store,
+  type StateMachine,
   tryDecodeCommand,
 } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
@@ -39,7 +39,7 @@ export interface WriteAdmissionDependencies {
   readonly time: ClusterTime;
   readonly quota: Quota;
   readonly version: ClusterVersion;
-  store(): Store;
+  store(): StateMachine;
   /** Whether the leader's store is recent enough to respond to this command without a log entry. */
   isCurrent(data: Uint8Array): boolean;
   raiseNoSpaceAlarm(): void;
@@ -114,7 +114,7 @@ export class WriteAdmission {
     return this.refusalOf(rewritten) ?? this.#reserve(store, rewritten, reservations.costOf(rewritten)) ?? rewritten;
   }
 
-  #reserve(store: Store, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
+  #reserve(store: StateMachine, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
     const { raft } = this.#deps;
     const reservations = this.#reservations;
 
@@ -147,14 +147,14 @@ export class WriteAdmission {
    * confirms it like a read. The checks that are still in the log can only use up more of the limit. For the same
    * reason, an earlier attempt of this check that is among them will be refused too.
    */
-  #rateLimitResponse(store: Store, command: Command): Result<Response> | undefined {
+  #rateLimitResponse(store: StateMachine, command: Command): Result<Response> | undefined {
     const response = precheckRateLimits(store, command, this.#deps.time.nowMs);
     return response && success(response);
   }
 
   /** Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. */
   #checkRateLimitMemory(
-    store: Store,
+    store: StateMachine,
     puts: readonly PutOperation[],
     author: Author | undefined,
   ): Result<Response> | undefined {
@@ -162,7 +162,7 @@ export class WriteAdmission {
     return hasSpaceForRateLimits(store, puts, freeSpace, author) ? undefined : success(NO_SPACE);
   }
 
-  #checkOnceMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
+  #checkOnceMarkers(store: StateMachine, markers: MarkerPuts): Result<Response> | undefined {
     const { user } = markers.author;
     const { log } = this.#deps.raft.core;
     const pending = this.#reservations.markersOf(user, log);

@@ -3,7 +3,7 @@ import type { DiskDone, PeerAddress, TraceEvents } from '@quorate/io';
 import type { Identity, WalBatch } from '@quorate/wal';
 import { type Failure, failure } from '../common/failure.js';
 import type { PeerView } from '../members/peer-view.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import type { FoundingMember } from './bootstrap.js';
 
 export type BootStep =
@@ -48,7 +48,7 @@ export type ReadBackupResult =
 
 export interface RecoveredBackup {
   /** The backup's latest state, with its revision raised. */
-  readonly state: StateMachine;
+  readonly state: ReplicatedState;
   /** Id of the cluster that wrote the backup. */
   readonly clusterId: number;
   /** Id of the new cluster. The restore has already recorded this id in the bucket. */

@@ -23,7 +23,7 @@ import {
 import { unsupportedVersionFailure } from '../common/log-entries.js';
 import { memberIdText } from '../common/member-id.js';
 import { emptyPeerView } from '../members/peer-view.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import { AutoRestore } from './auto-restore.js';
 import {
   AWAIT_PEER_CONNECTION_MS,
@@ -316,7 +316,7 @@ function randomInstanceId(random: Random): string {
 const PROGRESS_MS = 3_000;
 
 /** Reads the data directory in slices, so that the process can do other work. */
-function* recoverInSlices(io: BootIo, options: WalOptions, restored?: StateMachine): BootSequence<RecoveredState> {
+function* recoverInSlices(io: BootIo, options: WalOptions, restored?: ReplicatedState): BootSequence<RecoveredState> {
   const progress = { snapshotPercent: 0, appliedIndex: 0 };
   const recovery = recover(io, options, restored, progress);
   let reportedMs = io.clock.nowMs();

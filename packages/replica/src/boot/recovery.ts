@@ -8,7 +8,7 @@
 import type { Disk, Platform, Tracer } from '@quorate/io';
 import type { Entry, InitialState } from '@quorate/raft';
 import type { LogPosition } from '@quorate/raft/internal';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import {
   type EntryRun,
   listSnapshots,
@@ -21,14 +21,14 @@ import {
   type WalOptions,
 } from '@quorate/wal';
 import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, REPLICA_LIMITS, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
-import { StateMachine } from '../state/state-machine.js';
+import { ReplicatedState } from '../state/replicated-state.js';
 
 /** Limits how much memory is preallocated for replaying the log, relative to the size of the snapshot. */
 const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 
 /** The contents of the data directory. */
 export interface RecoveredState {
-  readonly state: StateMachine;
+  readonly state: ReplicatedState;
   readonly initial: InitialState;
   readonly wal: Wal;
   /** The newest durable snapshot. */
@@ -55,7 +55,7 @@ export interface RecoveryIo {
 export function* recover(
   io: RecoveryIo,
   options: WalOptions,
-  written?: StateMachine,
+  written?: ReplicatedState,
   progress: RecoveryProgress = { snapshotPercent: 0, appliedIndex: 0 },
 ): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(io.disk);
@@ -109,10 +109,10 @@ function* loadSnapshot(
   options: WalOptions,
   snapshot: SnapshotFile | undefined,
   progress: RecoveryProgress,
-): Generator<void, StateMachine> {
-  if (snapshot === undefined) return new StateMachine(io.platform);
+): Generator<void, ReplicatedState> {
+  if (snapshot === undefined) return new ReplicatedState(io.platform);
 
-  const loader = StateMachine.loader(io.platform);
+  const loader = ReplicatedState.loader(io.platform);
   // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size
   // of the state.
   loader.expect(snapshot.bytes, Math.min(logBytes(io.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
@@ -147,12 +147,12 @@ const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
  * Each cleanup pass visits all keys, so passes run less often as the store grows.
  */
 export class ReplaySweeper {
-  readonly #store: Store;
+  readonly #store: StateMachine;
   /** The store's estimated memory use after compacted history was last freed. */
   #bytes: number;
   #heapBytes: number;
 
-  constructor(store: Store) {
+  constructor(store: StateMachine) {
     this.#store = store;
     this.#bytes = store.bytes;
     this.#heapBytes = store.heapBytes;

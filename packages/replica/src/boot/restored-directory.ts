@@ -4,8 +4,8 @@ import type { DiskDone } from '@quorate/io';
 import type { SnapshotMetadata } from '@quorate/raft';
 import { type Identity, SnapshotWriter } from '@quorate/wal';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import { restoredBatch } from '../state/restore.js';
-import type { StateMachine } from '../state/state-machine.js';
 import { type DirectoryIo, initialiseDirectory } from './bootstrap.js';
 
 /**
@@ -42,7 +42,7 @@ export class RestoredDirectory {
 export function writeRestoredDirectory(
   io: DirectoryIo,
   identity: Identity,
-  state: StateMachine,
+  state: ReplicatedState,
   segmentBytes: number,
   done: DiskDone,
 ): void {

@@ -15,7 +15,7 @@ import type { ReplicaOptions } from '../common/options.js';
 import { encodeCheckResult } from '../members/check-record.js';
 import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import { assertVerdict } from './invariants.js';
 import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
 import { SnapshotGate } from './snapshot-gate.js';
@@ -37,7 +37,7 @@ export interface CoordinatorDependencies {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly platform: Platform;
-  state(): StateMachine;
+  state(): ReplicatedState;
   /** Also delivers messages to this member itself. */
   send(to: MemberId, message: PeerMessage): void;
   requestTurn(): void;
@@ -129,7 +129,7 @@ export class Coordinator {
     }
   }
 
-  #isDue({ memberList, store }: StateMachine): boolean {
+  #isDue({ memberList, store }: ReplicatedState): boolean {
     const { clock, wallClock } = this.#deps;
     if ((this.#hasUnverifiedSnapshot || this.#isRepairPostponed) && this.#areAllMembersReady) return true;
     return isCheckDue(memberList.check, {
@@ -174,7 +174,7 @@ export class Coordinator {
     this.#deps.requestTurn();
   }
 
-  #continue(round: Round, state: StateMachine): void {
+  #continue(round: Round, state: ReplicatedState): void {
     const { revision } = round;
     if (revision === undefined || round.isConcluded === true) return;
 
@@ -215,7 +215,7 @@ export class Coordinator {
     }
   }
 
-  #conclude(round: Round, revision: number, { config, memberList, store }: StateMachine): void {
+  #conclude(round: Round, revision: number, { config, memberList, store }: ReplicatedState): void {
     const { raft, peers, platform } = this.#deps;
     const { memberId: self, electionTicks } = this.#options;
 
@@ -255,6 +255,6 @@ export class Coordinator {
 }
 
 /** True if there is no other member to compare with. */
-export function isAlone({ memberList }: StateMachine): boolean {
+export function isAlone({ memberList }: ReplicatedState): boolean {
   return memberList.list().length < 2;
 }

@@ -23,7 +23,7 @@ import type { Raft } from '@quorate/raft/internal';
 import { tryDecodeCommand, type WatchHub } from '@quorate/state-machine';
 import { type Failure, quarantined, stateDiverged } from '../common/failure.js';
 import type { ReplicaOptions } from '../common/options.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 
 /** Election timeouts for which a stopped leader tries to hand over before it halts. */
 const HAND_OVER_ELECTIONS = 2;
@@ -37,7 +37,7 @@ export interface QuarantineDependencies {
   readonly raft: Raft;
   readonly platform: Platform;
   readonly watches: WatchHub;
-  state(): StateMachine;
+  state(): ReplicatedState;
   /** The other active voters whose state has not diverged, the best next leader first. */
   successors(): readonly MemberId[];
   failTransfers(): void;

@@ -9,7 +9,7 @@ import { configMembers, type MemberId, majorityOf, type Raft } from '@quorate/ra
 import { SINCE } from '@quorate/state-machine/model/features';
 import type { ReplicaOptions } from '../common/options.js';
 import type { Peers } from '../members/peers.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 
 /**
  * Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang.
@@ -26,7 +26,7 @@ const FORGET_ELECTION_TIMEOUTS = 20;
 export interface SnapshotGateDependencies {
   readonly raft: Raft;
   readonly peers: Peers;
-  state(): StateMachine;
+  state(): ReplicatedState;
   /** Asks for a check whose entry comes after this index. */
   requestCheck(afterIndex: number): void;
 }

@@ -12,7 +12,7 @@
 import type { Platform } from '@quorate/io';
 import { configMembers } from '@quorate/raft';
 import type { FrozenStore } from '@quorate/state-machine';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 
 export class StateHash {
   readonly index: number;
@@ -29,7 +29,7 @@ export class StateHash {
    * Freezes `state` in O(1). The store aborts the work if the frozen view holds too much memory, or if a snapshot
    * replaces the store.
    */
-  constructor(platform: Platform, state: StateMachine) {
+  constructor(platform: Platform, state: ReplicatedState) {
     const view = state.store.freeze();
     this.index = state.appliedIndex;
     this.revision = view.revision;
@@ -66,7 +66,7 @@ export class StateHash {
  * fields depends on how a member has learned them, and the stored snapshots of some members may lack
  * `firstVoters`.
  */
-function membersOf({ config, memberList }: StateMachine): unknown {
+function membersOf({ config, memberList }: ReplicatedState): unknown {
   const ids = configMembers(config).toSorted((a, b) => a - b);
   const sets = [config.voters, config.votersOutgoing, config.learners];
   return [

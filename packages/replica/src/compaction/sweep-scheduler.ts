@@ -9,7 +9,7 @@
  * one pass over all keys.
  */
 
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import type { ReaderLimits } from '@quorate/state-machine/keyspace/readers';
 import { QUOTA_NEARLY_FULL, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
@@ -25,7 +25,7 @@ const READERS_HEAP_SHARE = 0.5;
 
 export interface SweepSchedulerDependencies {
   readonly work: WorkMeter;
-  store(): Store;
+  store(): StateMachine;
   /** The current quota in bytes, or a negative number if there is no quota. */
   quotaBytes(): number;
   requestTurn(): void;
@@ -60,7 +60,7 @@ export class SweepScheduler {
     return store.lastSweptKeys;
   }
 
-  #isUrgent(store: Store): boolean {
+  #isUrgent(store: StateMachine): boolean {
     if (store.isSwept) return false;
     const quotaBytes = this.#deps.quotaBytes();
     return (

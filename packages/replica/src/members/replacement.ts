@@ -6,7 +6,7 @@
  * The other members must commit that change by themselves, which proves that they are a healthy majority.
  */
 import { isVoter, type MemberId } from '@quorate/raft';
-import { type Store } from '@quorate/state-machine';
+import { type StateMachine } from '@quorate/state-machine';
 import type { ReplaceRequest } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
@@ -15,7 +15,7 @@ import { type AddPlan, type ClusterView, planJoining } from './membership.js';
 /** `newId` is an id that no member has or ever had. */
 export function planReplace(
   view: ClusterView,
-  store: Pick<Store, 'alarms'>,
+  store: Pick<StateMachine, 'alarms'>,
   { id, instance }: ReplaceRequest,
   newId: MemberId,
 ): AddPlan {

@@ -24,7 +24,7 @@ import {
 import type { Peers } from '../members/peers.js';
 import type { Priorities } from '../members/priorities.js';
 import { planReplace } from '../members/replacement.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import { type AdminResponse, mayAdminister, type NeededRevisions, permissionDenied } from './admin.js';
 import type { AdminRequest, ProposalListener, Request, Requests } from './requests.js';
 
@@ -38,7 +38,7 @@ export interface AdminHandlerOptions {
 
 export interface AdminHandlerDependencies {
   readonly raft: Raft;
-  readonly state: () => StateMachine;
+  readonly state: () => ReplicatedState;
   readonly requests: Requests;
   readonly peers: Peers;
   readonly priorities: Pick<Priorities, 'rest' | 'successors'>;

@@ -1,6 +1,6 @@
 /** Membership requests, which the leader handles. They are rare, so they are simply encoded as JSON. */
 import type { MemberId } from '@quorate/raft';
-import type { NamedAuthor, Store } from '@quorate/state-machine';
+import type { NamedAuthor, StateMachine } from '@quorate/state-machine';
 import type { ReplaceRequest } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
 import {
@@ -60,7 +60,7 @@ type AdminTask =
 export const permissionDenied: Failure = failure('permission-denied', 'rejected', 'permission denied');
 
 /** Whether `caller` may change the membership, given the users and roles in `store`. */
-export function mayAdminister(store: Pick<Store, 'auth' | 'refusalOf'>, caller: NamedAuthor): boolean {
+export function mayAdminister(store: Pick<StateMachine, 'auth' | 'refusalOf'>, caller: NamedAuthor): boolean {
   const { isEnabled, users } = store.auth;
   const hasNewPassword = isEnabled && (users.get(caller.user)?.passwordRevision ?? 0) > caller.revision;
   return !hasNewPassword && store.refusalOf(caller, { kind: 'root' }) === undefined;

@@ -10,9 +10,9 @@
  * gate.
  */
 import type { MemberId } from '@quorate/raft';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { failure, type Result, success } from '../common/failure.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import type { ReadDone, Reads } from './reads.js';
 
 /**
@@ -23,7 +23,7 @@ export type Behind = 'joining' | 'restarted';
 
 /** Returns undefined once the member has caught up. */
 export function catchUpStateOf(
-  { reads, state }: { readonly reads: Reads; readonly state: StateMachine },
+  { reads, state }: { readonly reads: Reads; readonly state: ReplicatedState },
   self: MemberId,
 ): Behind | undefined {
   if (reads.hasServed) return undefined;
@@ -34,7 +34,7 @@ export function catchUpStateOf(
 export interface GatedDoor {
   readonly behind?: Behind | undefined;
   read(consistency: 'linearizable', done: ReadDone): void;
-  rights(): Pick<Store, 'auth'>;
+  rights(): Pick<StateMachine, 'auth'>;
   hasLeader(): boolean;
 }
 

@@ -4,14 +4,14 @@
  */
 
 import type { Platform } from '@quorate/io';
-import { type AuthState, EVERY_KEY_FROM, type KeyValue, rangeOf, type Store } from '@quorate/state-machine';
+import { type AuthState, EVERY_KEY_FROM, type KeyValue, rangeOf, type StateMachine } from '@quorate/state-machine';
 
 /** Cost of one slice, in the steps of a range walk. A slice takes a few milliseconds. */
 const SLICE_WORK = 2_048;
 const VALUE_BYTES_PER_WORK = 512;
 
 interface State {
-  readonly store: Store;
+  readonly store: StateMachine;
   readonly appliedIndex: number;
 }
 
@@ -44,7 +44,11 @@ export function* findContradiction(
  * Compares the keys of both stores. If its history is compacted, `later` cannot tell a deleted key from a lost one, and
  * has no old value of a key that was written since.
  */
-function* keyContradiction(earlier: Store, later: Store, platform: Platform): Generator<void, string | undefined> {
+function* keyContradiction(
+  earlier: StateMachine,
+  later: StateMachine,
+  platform: Platform,
+): Generator<void, string | undefined> {
   const { revision, keyCount } = earlier;
   // A new member has nothing to compare, and should not wait for a walk over all keys.
   if (revision === 1) return undefined;

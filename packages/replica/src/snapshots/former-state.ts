@@ -6,7 +6,7 @@
 import type { Disk, DiskDone, Platform } from '@quorate/io';
 import { type ClusterAndMemberIds, type DiskStep, inOrder, SYNC_BYTES, TEMPORARY_SUFFIX } from '@quorate/wal';
 import { framedState } from '../state/framed-state.js';
-import type { FrozenState } from '../state/state-machine.js';
+import type { FrozenState } from '../state/replicated-state.js';
 
 const TEMPORARY = `former-state.db${TEMPORARY_SUFFIX}`;
 

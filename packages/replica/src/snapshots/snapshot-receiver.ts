@@ -15,7 +15,7 @@ import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/state-machine';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '@quorate/transport/wire';
 import { type ClusterAndMemberIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
-import { StateMachine, type StateMachineLoader } from '../state/state-machine.js';
+import { ReplicatedState, type StateMachineLoader } from '../state/replicated-state.js';
 import type { WorkListener } from '../state/work-meter.js';
 
 /**
@@ -41,7 +41,7 @@ export interface SnapshotReceiverOptions {
    * Prepares for replacing the member's state with `state`. Each step runs in one turn of the main loop; a step that
    * waits requests the next turn itself.
    */
-  prepareToReplaceState(state: StateMachine, from: MemberId): Iterator<void, void>;
+  prepareToReplaceState(state: ReplicatedState, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
   failed(error: DiskError): void;
@@ -52,7 +52,7 @@ export interface ArrivedSnapshot {
   readonly from: MemberId;
   readonly term: number;
   readonly metadata: SnapshotMetadata;
-  readonly state: StateMachine;
+  readonly state: ReplicatedState;
   readonly file: SnapshotFile;
   /** Reports the outcome to the sender. */
   done(status: 'installed' | 'rejected'): void;
@@ -147,7 +147,7 @@ export class SnapshotReceiver {
     this.#transfer = {
       from,
       begin,
-      loader: StateMachine.loader(platform),
+      loader: ReplicatedState.loader(platform),
       writer: new SnapshotWriter(disk, platform, ids, begin.metadata),
       receivedBytes: 0,
       writtenBytes: 0,
@@ -245,7 +245,7 @@ export class SnapshotReceiver {
     };
 
     while (loader.prepare()) yield this.#options.requestTurn();
-    let state: StateMachine;
+    let state: ReplicatedState;
     try {
       state = loader.finish(begin.metadata);
     } catch (loadError) {

@@ -15,7 +15,7 @@ import type { Tracer } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
 import type { PeerMessage, SnapshotAck } from '@quorate/transport/wire';
 import { SNAPSHOT_CHUNKS_PER_TURN_MAX, SNAPSHOT_WINDOW_CHUNKS } from '../common/limits.js';
-import type { FrozenState, StateChunks } from '../state/state-machine.js';
+import type { FrozenState, StateChunks } from '../state/replicated-state.js';
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 

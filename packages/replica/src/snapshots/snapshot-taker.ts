@@ -18,7 +18,7 @@
 import type { Clock, Disk, DiskError, Platform, Tracer } from '@quorate/io';
 import { type ClusterAndMemberIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
 import { SNAPSHOT_BYTES_PER_TICK_MAX } from '../common/limits.js';
-import type { FrozenState, StateChunks } from '../state/state-machine.js';
+import type { FrozenState, StateChunks } from '../state/replicated-state.js';
 import type { WorkListener } from '../state/work-meter.js';
 
 export interface SnapshotTakerOptions {

@@ -11,7 +11,7 @@ import type { SnapshotFile, Wal } from '@quorate/wal';
 import { REPLICA_LIMITS, SNAPSHOT_LOG_BYTES_MIN } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { LogWindow } from '../compaction/log-window.js';
-import type { StateMachine } from '../state/state-machine.js';
+import type { ReplicatedState } from '../state/replicated-state.js';
 import type { WorkListener } from '../state/work-meter.js';
 import { findContradiction } from './contradiction.js';
 import { recoverFormerStates, saveFormerState, unusedFormerStateName } from './former-state.js';
@@ -49,9 +49,9 @@ export interface SnapshotsDependencies {
   readonly raft: Raft;
   readonly wal: Wal;
   readonly window: LogWindow;
-  readonly state: () => StateMachine;
+  readonly state: () => ReplicatedState;
   /** Whether a received state belongs to another history than this member's log [M9]. */
-  readonly isOtherHistory: (state: StateMachine) => boolean;
+  readonly isOtherHistory: (state: ReplicatedState) => boolean;
   /** Whether this member may begin to send its state to `to`. */
   readonly maySendSnapshotTo: (to: MemberId) => boolean;
   /** Whether a comparison of the members suggests that this member's state may be wrong. */
@@ -80,7 +80,7 @@ export class Snapshots {
   #newest: SnapshotFile | undefined;
   /** A received snapshot that Raft has not yet accepted or rejected. */
   #arrived: ArrivedSnapshot | undefined;
-  /** StateMachine.workBytes at the newest snapshot, or at the one that is being taken. */
+  /** ReplicatedState.workBytes at the newest snapshot, or at the one that is being taken. */
   #coveredWorkBytes = 0;
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
@@ -347,7 +347,7 @@ export class Snapshots {
   }
 
   /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
-  *#saveStateIfContradicted(later: StateMachine, from: MemberId): Generator<void, void> {
+  *#saveStateIfContradicted(later: ReplicatedState, from: MemberId): Generator<void, void> {
     const { disk, platform, trace } = this.#deps;
     const own = this.#deps.state();
     if (own.memberList.differs(this.#options.memberId) || this.#deps.isOtherHistory(later)) return;

@@ -1,5 +1,5 @@
 /** Counts what a replica has applied since its start, for metrics. */
-import type { AppliedCommand } from './state-machine.js';
+import type { AppliedCommand } from './replicated-state.js';
 
 /**
  * Number of buckets for lease TTLs. As in etcd's metric, their bounds double from 1 s to 2^23 s (97 days). Longer

@@ -4,7 +4,7 @@ import type { Platform } from '@quorate/io';
 import type { SnapshotMetadata } from '@quorate/raft';
 import { type ClusterAndMemberIds, SnapshotFramer } from '@quorate/wal';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
-import type { FrozenState, StateChunks } from './state-machine.js';
+import type { FrozenState, StateChunks } from './replicated-state.js';
 
 /**
  * Serialises a state in a backup format. Each step must do a bounded amount of work, and leave earlier pieces

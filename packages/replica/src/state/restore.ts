@@ -12,24 +12,24 @@ import type { Platform } from '@quorate/io';
 import { EMPTY_CONFIG, type SnapshotMetadata } from '@quorate/raft';
 import type { WalBatch } from '@quorate/wal';
 import type { RecordedMember } from '../members/member-list.js';
-import { StateMachine } from './state-machine.js';
+import { ReplicatedState } from './replicated-state.js';
 
 const RESTORED_INDEX = 1;
 const RESTORED_TERM = 1;
 
 /**
- * Builds the restored state, with all `members` as voters. `raiseRevisionBy` is passed to Store.raiseRevision(); if it
+ * Builds the restored state, with all `members` as voters. `raiseRevisionBy` is passed to raiseRevision(); if it
  * is 0, revisions and history stay unchanged.
  */
 export function restoredState(
   platform: Platform,
-  saved: StateMachine,
+  saved: ReplicatedState,
   members: readonly RecordedMember[],
   raiseRevisionBy: number,
-): StateMachine {
+): ReplicatedState {
   if (raiseRevisionBy > 0) saved.store.raiseRevision(raiseRevisionBy);
   const memberList = saved.memberList.restored(members, saved.appliedIndex);
-  return new StateMachine(platform, saved.store, memberList, restoredPosition(members));
+  return new ReplicatedState(platform, saved.store, memberList, restoredPosition(members));
 }
 
 /** The position of the restored state in the new log. */

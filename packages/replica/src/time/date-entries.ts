@@ -8,7 +8,7 @@
 
 import type { WallClock } from '@quorate/io';
 import type { ProposeResult, Raft } from '@quorate/raft';
-import { type Store } from '@quorate/state-machine';
+import { type StateMachine } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
 import { decodeVersionEntry, encodeDateEntry } from '../common/log-entries.js';
 
@@ -18,7 +18,7 @@ export const CLOCK_AHEAD_MS_MAX = 60_000;
 export interface DateEntriesDependencies {
   readonly raft: Raft;
   readonly wallClock: WallClock;
-  store(): Pick<Store, 'clusterVersion' | 'dates'>;
+  store(): Pick<StateMachine, 'clusterVersion' | 'dates'>;
 }
 
 export class DateEntries {

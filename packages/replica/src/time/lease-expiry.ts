@@ -28,7 +28,7 @@
  */
 
 import type { Clock } from '@quorate/io';
-import type { LeaseId, Store } from '@quorate/state-machine';
+import type { LeaseId, StateMachine } from '@quorate/state-machine';
 import { EXPIRED_AT_ONCE_MAX, EXTRA_EXPIRIES_MAX, OVERDUE_AT_ONCE_MAX, TIME_CHECKPOINT_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
@@ -47,7 +47,7 @@ export interface LessorOptions {
 export interface LessorDependencies {
   readonly clock: Clock;
   readonly time: ClusterTime;
-  store(): Store;
+  store(): StateMachine;
   /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
   leaderTerm(): number | undefined;
   /** True while requests wait for the deletion of overdue keys (overdue-keys.ts). */

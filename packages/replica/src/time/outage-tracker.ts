@@ -23,7 +23,7 @@
 
 import type { Clock, WallClock } from '@quorate/io';
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { type DateMark, type Store } from '@quorate/state-machine';
+import { type DateMark, type StateMachine } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
 import type { DateMessage } from '@quorate/transport/wire';
 import { TIME_CHECKPOINT_MS } from '../common/limits.js';
@@ -43,7 +43,7 @@ export interface OutageTrackerDependencies {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly time: ClusterTime;
-  store(): Pick<Store, 'clusterVersion' | 'epochMs'>;
+  store(): Pick<StateMachine, 'clusterVersion' | 'epochMs'>;
   config(): ConfigState;
   send(to: MemberId, message: DateMessage): void;
   /** Returns false if the proposal is not accepted. */

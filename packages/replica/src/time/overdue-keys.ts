@@ -5,14 +5,14 @@
  * A leader blocks nothing unless its store or its log has a key with a TTL.
  */
 import type { Message, Raft } from '@quorate/raft';
-import { putsWithTtl, type Store } from '@quorate/state-machine';
+import { putsWithTtl, type StateMachine } from '@quorate/state-machine';
 
 /** Maximum number of held read requests of followers. A follower repeats a request that was dropped. */
 const HELD_READS_MAX = 1_024;
 
 export interface OverdueKeysDependencies {
   readonly raft: Raft;
-  store(): Store;
+  store(): StateMachine;
   /** Submits the reads and writes that have waited. */
   onUnblocked(): void;
 }

@@ -20,7 +20,7 @@
 
 import type { Tracer } from '@quorate/io';
 import { configMembers, type MemberId, type Raft } from '@quorate/raft';
-import { type Store } from '@quorate/state-machine';
+import { type StateMachine } from '@quorate/state-machine';
 import { INITIAL_CLUSTER_VERSION } from '@quorate/state-machine/model/features';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
@@ -30,7 +30,7 @@ import type { ReplicaOptions } from '../common/options.js';
 export interface ClusterVersionDependencies {
   readonly raft: Pick<Raft, 'config' | 'propose'>;
   readonly trace: Tracer;
-  store(): Pick<Store, 'clusterVersion'>;
+  store(): Pick<StateMachine, 'clusterVersion'>;
   /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
   /** False for a member that was listed or added, but has never run. */

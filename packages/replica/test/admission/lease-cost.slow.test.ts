@@ -3,7 +3,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { userLeasesWithin } from '@quorate/member/internal';
-import { type Command, encodeCommand, type LeaseId, type PutOperation, putOf, Store } from '@quorate/state-machine';
+import {
+  type Command,
+  encodeCommand,
+  type LeaseId,
+  type PutOperation,
+  putOf,
+  StateMachine,
+} from '@quorate/state-machine';
 import { apply, del, load, platform, serialise, txn } from '@quorate/testkit/common/store';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
@@ -78,7 +85,7 @@ describe('leases of keys with a TTL', () => {
       [3, 3_000],
       [4, 0],
     ] as const) {
-      const store = new Store(platform);
+      const store = new StateMachine(platform);
       store.raiseClusterVersion(version);
       apply(store, txn([], timed(3_000)));
       apply(store, del('k', 'l'));
@@ -91,7 +98,7 @@ describe('leases of keys with a TTL', () => {
 });
 
 it('the permission check for a lease skips its deleted keys', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   apply(store, grant(1n));
   const puts = [...timed(3_000).map(({ key }) => key), 'x'].map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
   apply(store, txn([], puts));

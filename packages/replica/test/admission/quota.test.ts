@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { historyBytesWithin, type MachineMemory, quotaOptions } from '@quorate/member/internal';
-import { Cost, costOf, decodeCommand, encodeCommand, putOf, Store } from '@quorate/state-machine';
+import { Cost, costOf, decodeCommand, encodeCommand, putOf, StateMachine } from '@quorate/state-machine';
 import { Quota, type QuotaVerdict } from '../../src/admission/quota.js';
 import { type QuotaOptions } from '../../src/common/options.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
@@ -16,13 +16,13 @@ const MiB = 1024 * KiB;
 const GiB = 1024 * MiB;
 const NO_SPACE = { kind: 'error', code: 'no-space' };
 
-function put(store: Store, key: string, valueBytes: number): void {
+function put(store: StateMachine, key: string, valueBytes: number): void {
   store.apply({ operation: putOf(key, Buffer.alloc(valueBytes)), limits: undefined });
 }
 
 /** Returns a store with either 1,000-byte keys and empty values, or short keys and 1,000-byte values. */
-function filled(keys: number, isLongKeyed: boolean): Store {
-  const store = new Store(nodePlatform);
+function filled(keys: number, isLongKeyed: boolean): StateMachine {
+  const store = new StateMachine(nodePlatform);
   for (let n = 0; n < keys; n++) put(store, `${n}`.padStart(isLongKeyed ? 1_000 : 8, 'k'), isLongKeyed ? 0 : 1_000);
   return store;
 }
@@ -32,7 +32,7 @@ function costOfPut(valueBytes: number): Cost {
   return costOf(nodePlatform, data, () => 0);
 }
 
-function verdict(options: QuotaOptions, store: Store): QuotaVerdict {
+function verdict(options: QuotaOptions, store: StateMachine): QuotaVerdict {
   return new Quota(options, store).check(store, costOfPut(1), new Cost());
 }
 

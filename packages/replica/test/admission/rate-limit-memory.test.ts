@@ -1,20 +1,20 @@
 /** Tests the shares of the room that rate limits may take. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AuthChange, type Author, Store, SYSTEM } from '@quorate/state-machine';
+import { type AuthChange, type Author, StateMachine, SYSTEM } from '@quorate/state-machine';
 import { platform, put } from '@quorate/testkit/common/store';
 import { hasSpaceForRateLimits } from '../../src/admission/rate-limit-memory.js';
 
 let lease = 0n;
 
-function newStore(): Store {
-  const store = new Store(platform);
+function newStore(): StateMachine {
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(7);
   return store;
 }
 
 /** Checks new names that begin with `name` until the room is used up. Returns the number of checks that fitted. */
-function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Author = SYSTEM): number {
+function fill(store: StateMachine, name: string, kind: 'slots' | 'tokens', author: Author = SYSTEM): number {
   for (let count = 0; ; count++) {
     const key = `quorate/limits/${name}/${++lease}/${kind === 'tokens' ? 'bucket' : ''}`;
     const operation = put(key, '', { lease, update: { computation: undefined, ttlMs: 1_000, [kind]: 5 } });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
 import type { Computation } from '@quorate/proto/updates';
-import { type Command, type Operation, putOf, Store, type TxnOperation } from '@quorate/state-machine';
+import { type Command, type Operation, putOf, StateMachine, type TxnOperation } from '@quorate/state-machine';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const MiB = 1024 * 1024;
@@ -242,11 +242,15 @@ describe('small but expensive requests', () => {
     member.kill();
     let peakBytes = 0;
     // oxlint-disable-next-line typescript/unbound-method -- the spy passes `this` on
-    const { apply } = Store.prototype;
-    const spy = mock.method(Store.prototype, 'apply', function (this: Store, ...given: Parameters<Store['apply']>) {
-      peakBytes = Math.max(peakBytes, this.bytes);
-      return apply.apply(this, given);
-    });
+    const { apply } = StateMachine.prototype;
+    const spy = mock.method(
+      StateMachine.prototype,
+      'apply',
+      function (this: StateMachine, ...given: Parameters<StateMachine['apply']>) {
+        peakBytes = Math.max(peakBytes, this.bytes);
+        return apply.apply(this, given);
+      },
+    );
     member.start();
     cluster.until(() => cluster.leader !== undefined);
     spy.mock.restore();

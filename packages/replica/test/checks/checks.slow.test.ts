@@ -6,7 +6,7 @@ import { putOf } from '@quorate/state-machine';
 import { StateHash } from '../../src/checks/state-hash.js';
 import { restrictToConfig } from '../../src/members/check-record.js';
 import { MemberList, type RecordedMember } from '../../src/members/member-list.js';
-import { StateMachine } from '../../src/state/state-machine.js';
+import { ReplicatedState } from '../../src/state/replicated-state.js';
 import { ELECTION_MS } from '../virtual-cluster.js';
 import { ask, check, clusterOf, flip, latest, lead, pair, restart } from './support.js';
 
@@ -270,7 +270,7 @@ const MEMBER: RecordedMember = {
 };
 
 function hashOf(memberList: MemberList): number | undefined {
-  const hash = new StateHash(nodePlatform, new StateMachine(nodePlatform, undefined, memberList));
+  const hash = new StateHash(nodePlatform, new ReplicatedState(nodePlatform, undefined, memberList));
   while (hash.isRunning) hash.step(64);
   return hash.hash;
 }
@@ -286,7 +286,7 @@ test('the state hash includes the member list, except for fields that vary betwe
 
 test('a diverged member is no longer marked as diverged after it forces a new cluster', () => {
   const check = { result: 'different', index: 5, revision: 2, dateMs: 0, members: [], clusterVersion: 6 } as const;
-  const config = { ...new StateMachine(nodePlatform).config, voters: [3] };
+  const config = { ...new ReplicatedState(nodePlatform).config, voters: [3] };
   const { differing, stopped } = restrictToConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);
   assert.deepEqual([differing, stopped], [[], undefined]);
 });

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { DiskError } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
 import { SnapshotUnframer } from '@quorate/wal';
-import { StateMachine } from '../../src/state/state-machine.js';
+import { ReplicatedState } from '../../src/state/replicated-state.js';
 import { ELECTION_MS, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 import { check, type clusterOf, flip, latest, lead, outrun, pair, restart, shortLogged } from './support.js';
 
@@ -268,9 +268,9 @@ test('members restored from the same backup cannot outvote another member until 
 
 const FORMER_STATE = 'former-state.db';
 
-function formerState({ disk }: VirtualMember): StateMachine | undefined {
+function formerState({ disk }: VirtualMember): ReplicatedState | undefined {
   if (!disk.list('').includes(FORMER_STATE)) return undefined;
-  const loader = StateMachine.loader(nodePlatform);
+  const loader = ReplicatedState.loader(nodePlatform);
   const unframer = new SnapshotUnframer(nodePlatform, FORMER_STATE, (block) => loader.push(block.slice()));
   unframer.push(disk.read(FORMER_STATE, 0, disk.size(FORMER_STATE)));
   return loader.finish(unframer.finish().metadata);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import { type Command, putOf, Store } from '@quorate/state-machine';
+import { type Command, putOf, StateMachine } from '@quorate/state-machine';
 import { findContradiction } from '../../src/snapshots/contradiction.js';
 
 type Operation = Command['operation'];
@@ -11,7 +11,7 @@ const put = (key: string): Operation => putOf(key, Buffer.from('value'));
 const user = (passwordHash: string): Operation => ({ kind: 'auth', change: 'add-user', user: 'anna', passwordHash });
 
 class State {
-  readonly store = new Store(nodePlatform);
+  readonly store = new StateMachine(nodePlatform);
   appliedIndex = 0;
 
   apply(operation: Operation): void {

@@ -8,7 +8,7 @@ import { listSnapshots, type SnapshotFile } from '@quorate/wal';
 import { World } from '@quorate/wal/test-support';
 import { SNAPSHOT_BYTES_PER_TICK_MAX } from '../../src/common/limits.js';
 import { SnapshotTaker } from '../../src/snapshots/snapshot-taker.js';
-import type { FrozenState } from '../../src/state/state-machine.js';
+import type { FrozenState } from '../../src/state/replicated-state.js';
 
 const SLICE_BYTES = SNAPSHOT_BYTES_PER_TICK_MAX / 4;
 

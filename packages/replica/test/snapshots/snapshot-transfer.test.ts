@@ -12,7 +12,7 @@ import { Scheduler, seededRandom } from '@quorate/wal/test-support';
 import { SNAPSHOT_WINDOW_CHUNKS } from '../../src/common/limits.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from '../../src/snapshots/snapshot-receiver.js';
 import { SnapshotSender } from '../../src/snapshots/snapshot-sender.js';
-import { StateMachine } from '../../src/state/state-machine.js';
+import { ReplicatedState } from '../../src/state/replicated-state.js';
 
 const SENDER = 1;
 const RECEIVER = 2;
@@ -21,8 +21,8 @@ const CHUNK_BYTES = 1_000;
 const RESEND_TICKS = 5;
 const GIVE_UP_TICKS = 50;
 
-function machine(): StateMachine {
-  const state = new StateMachine(nodePlatform);
+function machine(): ReplicatedState {
+  const state = new ReplicatedState(nodePlatform);
   for (let index = 1; index <= KEYS; index++) {
     const operation = putOf(`key${index}`, new Uint8Array(500).fill(index));
     const data = encodeCommand(nodePlatform, { operation, limits: undefined });
@@ -31,7 +31,7 @@ function machine(): StateMachine {
   return state;
 }
 
-function chunksOf(state: StateMachine): number {
+function chunksOf(state: ReplicatedState): number {
   const source = state.freeze().chunks();
   let chunks = 0;
   while (source.next(CHUNK_BYTES) !== undefined) chunks += 1;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LeaseId, Store } from '@quorate/state-machine';
+import type { LeaseId, StateMachine } from '@quorate/state-machine';
 import type { ClusterTime } from '../../src/time/cluster-time.js';
 import { Lessor } from '../../src/time/lease-expiry.js';
 
@@ -31,7 +31,7 @@ class Leader {
     this.#lessor = new Lessor(OPTIONS, {
       clock: { nowMs: () => this.nowMs },
       time: { nowMs: 0 } as ClusterTime,
-      store: () => store as unknown as Store,
+      store: () => store as unknown as StateMachine,
       leaderTerm: () => 1,
       isBlockingRequests: () => false,
       hasPeers: () => true,

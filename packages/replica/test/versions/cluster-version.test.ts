@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import { encodeCommand, putOf, Store, StoreVersionError } from '@quorate/state-machine';
+import { encodeCommand, putOf, StateMachine, StoreVersionError } from '@quorate/state-machine';
 import { SNAPSHOT_FORMAT } from '@quorate/state-machine/snapshot/snapshot';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
 import { decodeVersionEntry, encodeVersionEntry, unsupportedVersionFailure } from '../../src/common/log-entries.js';
-import { StateMachine } from '../../src/state/state-machine.js';
+import { ReplicatedState } from '../../src/state/replicated-state.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const OLD: VersionRange = { lowest: 1, highest: 1 };
@@ -27,7 +27,7 @@ function restart(member: VirtualMember, versions: VersionRange, clusterVersionMa
 }
 
 /** Returns the first chunk of a snapshot of the store. */
-function streamOf(store: Store): Uint8Array {
+function streamOf(store: StateMachine): Uint8Array {
   return store.freeze().chunks().next(1024) ?? new Uint8Array(0);
 }
 
@@ -168,7 +168,7 @@ describe('commands and cluster versions', () => {
   });
 
   it('a new cluster version takes effect as soon as its log entry is applied', () => {
-    const state = new StateMachine(nodePlatform);
+    const state = new ReplicatedState(nodePlatform);
     assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeVersionEntry(2) }), undefined);
     assert.equal(state.store.clusterVersion, 2);
     assert.deepEqual(
@@ -186,11 +186,11 @@ describe('commands and cluster versions', () => {
 
 describe('snapshot format', () => {
   it('[M8] snapshots use the old format until the cluster version is raised', () => {
-    const store = new Store(nodePlatform);
+    const store = new StateMachine(nodePlatform);
     assert.equal(streamOf(store)[4], 2);
     store.raiseClusterVersion(2);
     assert.equal(streamOf(store)[4], 3);
-    const loader = Store.loader(nodePlatform);
+    const loader = StateMachine.loader(nodePlatform);
     const chunks = store.freeze().chunks();
     for (let chunk = chunks.next(10); chunk !== undefined; chunk = chunks.next(10)) loader.push(chunk);
     const copy = loader.finish();
@@ -199,8 +199,8 @@ describe('snapshot format', () => {
   });
 
   it('loading a snapshot in a newer format requires a newer release', () => {
-    const later = streamOf(new Store(nodePlatform)).slice();
+    const later = streamOf(new StateMachine(nodePlatform)).slice();
     later[4] = SNAPSHOT_FORMAT + 1;
-    assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);
+    assert.throws(() => StateMachine.loader(nodePlatform).push(later), StoreVersionError);
   });
 });

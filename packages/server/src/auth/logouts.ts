@@ -4,7 +4,7 @@
  * compute the name, and the name does not reveal the token.
  */
 import { createHash } from 'node:crypto';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { TokenMap } from './token-map.js';
 
 /** Returns the key that marks the token's logout. The name omits the signature, which has several valid encodings. */
@@ -23,7 +23,7 @@ export class Logouts {
   /** Cached lookups, because a digest takes longer than most reads. */
   readonly #lookups = new TokenMap<Lookup>();
 
-  has(store: Pick<Store, 'revision' | 'get'>, token: string): boolean {
+  has(store: Pick<StateMachine, 'revision' | 'get'>, token: string): boolean {
     let lookup = this.#lookups.get(token);
     if (lookup === undefined) {
       lookup = { key: logoutKeyOf(token), absentAt: 0 };

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { describe, it, test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
-import { Store, SYSTEM } from '@quorate/state-machine';
+import { StateMachine, SYSTEM } from '@quorate/state-machine';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';
@@ -104,8 +104,8 @@ test('the audit log omits values and passwords from requests', () => {
 });
 
 /** Returns a store with the user anna. No password matches her password hash. */
-function storeWithAnna(): Store {
-  const store = new Store(nodePlatform);
+function storeWithAnna(): StateMachine {
+  const store = new StateMachine(nodePlatform);
   const changes = [
     { change: 'add-user', user: 'root', passwordHash: 'x' },
     { change: 'grant-role', user: 'root', role: 'root' },

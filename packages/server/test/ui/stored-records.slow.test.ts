@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { storedTimesAfter } from '@quorate/api/cron';
-import { Store } from '@quorate/state-machine';
+import { StateMachine } from '@quorate/state-machine';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 
 type Row = Readonly<Record<string, unknown>>;
@@ -126,8 +126,8 @@ test('the web UI runs key reads one at a time and rejects overly complex JSON', 
   const { store, page } = await runPage(t);
   await store.kv.put('a', '1');
   const views = { most: 0 };
-  const { browse } = Store.prototype as { browse: (this: Store) => ReturnType<Store['browse']> };
-  t.mock.method(Store.prototype, 'browse', function (this: Store) {
+  const { browse } = StateMachine.prototype as { browse: (this: StateMachine) => ReturnType<StateMachine['browse']> };
+  t.mock.method(StateMachine.prototype, 'browse', function (this: StateMachine) {
     views.most = Math.max(views.most, this.viewCount + 1);
     return browse.call(this);
   });

@@ -9,7 +9,7 @@
  */
 import { createHash } from 'node:crypto';
 import { type Archive, ArchiveError, type Catalog, type FullBackup, readCatalog, rebuild } from '@quorate/backup';
-import type { StateMachine } from '@quorate/replica';
+import type { ReplicatedState } from '@quorate/replica';
 import { rangeOf } from '@quorate/state-machine';
 import { type ModelValue, showKeyValue, showModelValue } from '@quorate/state-machine/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';
@@ -65,11 +65,11 @@ async function replay(
   full: FullBackup,
   lastIndex: number,
   model: ModelKeys,
-): Promise<{ readonly state: StateMachine; readonly problem?: ArchiveError }> {
+): Promise<{ readonly state: ReplicatedState; readonly problem?: ArchiveError }> {
   const length = (catalog.timelines[0]?.lastIndex ?? 0) - full.index + 1;
   const indexes = new Set(Array.from({ length }, (_, at) => full.index + at));
-  const seen: { state?: StateMachine } = {};
-  const visit = async (state: StateMachine): Promise<void> => {
+  const seen: { state?: ReplicatedState } = {};
+  const visit = async (state: ReplicatedState): Promise<void> => {
     seen.state = state;
     model.compare(state);
     if (state.appliedIndex === lastIndex) throw new ReplayEndReached();
@@ -92,7 +92,7 @@ async function replay(
   }
 }
 
-function hashOf(state: StateMachine): string {
+function hashOf(state: ReplicatedState): string {
   const frozen = state.freeze();
   const source = frozen.chunks();
   const hash = createHash('sha256');
@@ -115,7 +115,7 @@ class ModelKeys {
     this.#oracle = oracle;
   }
 
-  compare(state: StateMachine): void {
+  compare(state: ReplicatedState): void {
     const { store } = state;
     this.#oracle.checkSummary(0, state);
     if (store.revision === this.#revision) return;

@@ -27,7 +27,7 @@ import {
   type RaftSnapshot,
   snapshotState,
 } from '@quorate/raft';
-import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica';
+import { containsCommand, type RecoveredState, type Replica, type ReplicatedState } from '@quorate/replica';
 import { decodeCommand, type Platform } from '@quorate/state-machine';
 import { MemberRules, type ObservedMember } from './member-rules.js';
 import { require, violated } from './violation.js';
@@ -97,7 +97,7 @@ export class ClusterRules {
    */
   onCommitted: (entry: Entry) => void = () => {};
   /** Called after each step that has advanced a member's state. */
-  onStateAdvanced: (id: MemberId, state: StateMachine) => void = () => {};
+  onStateAdvanced: (id: MemberId, state: ReplicatedState) => void = () => {};
 
   constructor(platform: Platform) {
     this.#platform = platform;

@@ -11,7 +11,7 @@
  */
 
 import type { Entry, MemberId } from '@quorate/raft';
-import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/replica';
+import { containsCommand, decodeVersionEntry, type ReplicatedState } from '@quorate/replica';
 import {
   type Command,
   decodeCommand,
@@ -21,7 +21,7 @@ import {
   type RangeOperation,
   type RangeResponse,
   type Response,
-  type Store,
+  type StateMachine,
   TXN_OPERATIONS_MAX,
 } from '@quorate/state-machine';
 import { comparable, type ModelEvent } from '@quorate/state-machine/reference/model-format';
@@ -75,7 +75,7 @@ export class Oracle {
   readonly #summaries: (StoreAtIndex | undefined)[] = [];
   readonly #outOfOrderEntries = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];
-  readonly #firstIndexes = new WeakMap<Store, number>();
+  readonly #firstIndexes = new WeakMap<StateMachine, number>();
   #index = 0;
 
   constructor(options: OracleOptions) {
@@ -127,12 +127,12 @@ export class Oracle {
   }
 
   /** The index at which a member's store was first seen, in a run with sessions. */
-  firstIndexOf(store: Store): number {
+  firstIndexOf(store: StateMachine): number {
     return this.#firstIndexes.get(store) ?? 0;
   }
 
   /** Compares a member's state summary with the model's summary at the same log index. */
-  checkSummary(id: MemberId, { position, store }: StateMachine): void {
+  checkSummary(id: MemberId, { position, store }: ReplicatedState): void {
     if (this.appliedOnce !== undefined && !this.#firstIndexes.has(store)) this.#firstIndexes.set(store, position.index);
     const summary = this.#summaries[position.index];
     if (summary === undefined) return;
@@ -149,7 +149,7 @@ export class Oracle {
   }
 
   /** Compares a member's entire current state with the model. */
-  checkState(name: string, { position, store }: StateMachine): void {
+  checkState(name: string, { position, store }: ReplicatedState): void {
     if (position.index !== this.#index) return;
     const { model } = this;
     const everything = { key: '\0', rangeEnd: '\0' };

@@ -5,7 +5,7 @@
  * - Reads return only values that some client wrote.
  * - Repeated reads from one member never go back in time.
  */
-import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/state-machine';
+import type { KeyValue, RangeResponse, StateMachine, StoreErrorCode } from '@quorate/state-machine';
 import { type Operation, stripPadding } from './history.js';
 import type { ValueGenerator } from './values.js';
 import { require, violated } from './violation.js';
@@ -39,7 +39,7 @@ export class PastReads {
    * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw
    * from this member since the member last started.
    */
-  recordCurrentRead(who: string, key: string, store: Store, before: number): void {
+  recordCurrentRead(who: string, key: string, store: StateMachine, before: number): void {
     const { revision } = store;
     require(revision >= before, RULE, () => `${who} went back to revision ${revision} from revision ${before}`);
     this.#record(who, key, revision, store.get(key));
@@ -53,7 +53,7 @@ export class PastReads {
     who: string,
     key: string,
     at: number,
-    { revision, compactRevision }: Pick<Store, 'compactRevision' | 'revision'>,
+    { revision, compactRevision }: Pick<StateMachine, 'compactRevision' | 'revision'>,
     response: RangeResponse | { readonly kind: 'error'; readonly code: StoreErrorCode },
   ): void {
     const describeRead = (): string =>

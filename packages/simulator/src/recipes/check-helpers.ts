@@ -2,7 +2,7 @@
  * Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left
  * after a run.
  */
-import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/state-machine';
+import { type KeyValue, rangeOf, type StateMachine } from '@quorate/state-machine';
 import { require } from '../checks/violation.js';
 
 interface HeldLock {
@@ -47,7 +47,7 @@ export interface StoredEntry extends Pick<KeyValue, 'createRevision' | 'version'
 }
 
 /** Returns the keys that begin with `prefix`, in the order of their creation. */
-export function entriesOf(state: StoreState, prefix: string): readonly StoredEntry[] {
+export function entriesOf(state: StateMachine, prefix: string): readonly StoredEntry[] {
   const end = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
   const found = state.range(rangeOf(prefix, end));
   if (found.kind !== 'range') throw new Error(`assertion failed: unexpected response to a read: ${found.kind}`);

@@ -7,7 +7,7 @@
 import { type Store, StoreError } from '@quorate/api';
 import type { MemberDoor } from '@quorate/member';
 import { TestStore } from '@quorate/member/test-store';
-import type { Store as StoreState } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import type { AsyncWorkload } from '../swarm/clients/async-workload.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
@@ -69,7 +69,7 @@ export interface RecipeWorkload {
   /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
   onFault?(store: Store, forMs: number): void;
   /** Checks the run's result, given the store's final state. Throws a Violation if the result is wrong. */
-  verify?(state: StoreState): void;
+  verify?(state: StateMachine): void;
 }
 
 /**
@@ -146,7 +146,7 @@ export class ClientProcesses implements AsyncWorkload {
     return this.#running.size === 0 ? undefined : `${this.#running.size} programs are still running`;
   }
 
-  verify(state: StoreState): void {
+  verify(state: StateMachine): void {
     this.#workload.verify?.(state);
   }
 

@@ -5,7 +5,7 @@
 
 import type { Entry } from '@quorate/raft';
 import { containsCommand, decodeVersionEntry } from '@quorate/replica';
-import { decodeCommand, Store, type StoreEvent } from '@quorate/state-machine';
+import { decodeCommand, StateMachine, type StoreEvent } from '@quorate/state-machine';
 import type { World } from '../world/world.js';
 
 /**
@@ -14,7 +14,7 @@ import type { World } from '../world/world.js';
 export type CommitListener = (events: readonly StoreEvent[], keyTimeMs: number) => void;
 
 export function followCommits({ rules, platform }: World, listener: CommitListener): void {
-  const state = new Store(platform);
+  const state = new StateMachine(platform);
   const waiting = new Map<number, Entry>();
   let next = 1;
   let outagesMs = 0;

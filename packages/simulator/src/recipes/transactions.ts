@@ -9,7 +9,7 @@
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import { allowAnyPut } from '@quorate/api/internal';
-import type { Store as StoreState } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { require } from '../checks/violation.js';
 import { entriesOf } from './check-helpers.js';
 import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
@@ -166,7 +166,7 @@ function guardedReads(reads: string, { steps }: Call): string {
   return steps.map((step, at) => ('guard' in step && !step.guard ? '' : parts[at])).join(SEPARATOR);
 }
 
-function checkSerializable(calls: readonly Call[], state: StoreState): void {
+function checkSerializable(calls: readonly Call[], state: StateMachine): void {
   const model = new Map<string, string>();
   const states = [new Map(model)];
   const committed = new Map<number, number>();

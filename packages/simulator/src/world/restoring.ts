@@ -8,7 +8,7 @@
 import { nodePlatform } from '@quorate/io/node';
 import type { MemoryDisk } from '@quorate/io/virtual';
 import { idsOf, restoredToken, type StaticIds } from '@quorate/member/internal';
-import { initialMemberRecord, restoredState, StateMachine, writeRestoredDirectory } from '@quorate/replica';
+import { initialMemberRecord, ReplicatedState, restoredState, writeRestoredDirectory } from '@quorate/replica';
 import { require } from '../checks/violation.js';
 import type { Stream } from './random.js';
 import type { Scenario } from './scenario.js';
@@ -42,7 +42,7 @@ function restoreOne(scenario: Scenario, member: MemberToRestore, ids: StaticIds,
   const recorded = ids.members.map(initialMemberRecord);
   const memberId = recorded.find(({ name }) => name === member.name)?.id ?? 0;
   const identity = { clusterId: ids.clusterId, memberId, name: member.name, instance: member.name };
-  const state = restoredState(nodePlatform, new StateMachine(nodePlatform), recorded, bumpRevision);
+  const state = restoredState(nodePlatform, new ReplicatedState(nodePlatform), recorded, bumpRevision);
   const io = { disk: member.disk, platform: nodePlatform };
   writeRestoredDirectory(io, identity, state, scenario.segmentBytes, (error) => {
     require(error === undefined, 'restore', () => `failed to restore ${member.name}: ${error?.message}`);

@@ -4,7 +4,7 @@
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Reader, Readers } from '../keyspace/readers.js';
 
-/** The source of a history scan: a Store, or a HeldHistory. */
+/** The source of a history scan: a StateMachine, or a HeldHistory. */
 export interface History {
   readonly keyspace: Keyspace;
   readonly revision: number;

@@ -349,7 +349,7 @@ export class Keyspace {
     return Math.max(0, this.streamBytes - overheadBytes);
   }
 
-  /** See Store.streamBytes. */
+  /** See StateMachine.streamBytes. */
   get streamBytes(): number {
     const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * MEMORY_ONLY_BYTES_PER_KEY);
     return this.leases.bytesAt(SINCE.lightKeyLeases) + Math.max(0, bytes - this.pins.bytes);

@@ -55,7 +55,7 @@ export class StoreModel {
   states: State[] = [new Map(), new Map()];
   compactRevision = 0;
   timeMs = 0;
-  /** Version of the cluster: see Store.clusterVersion. */
+  /** Version of the cluster: see StateMachine.clusterVersion. */
   clusterVersion = 1;
   leases: Map<LeaseId, LeaseInfo> = new Map();
   alarms: Alarm[] = [];

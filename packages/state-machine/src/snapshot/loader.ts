@@ -37,15 +37,15 @@ export const EMPTY_STATE: StateHeader = {
   sessions: NO_SESSIONS,
 };
 
-export class StoreLoader<Store> {
-  readonly #createStore: (state: LoadedState) => Store;
+export class StoreLoader<StateMachine> {
+  readonly #createStore: (state: LoadedState) => StateMachine;
   readonly #keyspace: Keyspace;
   readonly #sink: KeyspaceSink;
   readonly #reader: StateReader;
   #changes: RevisionIndexBuilder | undefined;
   #bytesForLaterWrites = 0;
 
-  constructor(platform: Platform, slabBytes: number, open: (state: LoadedState) => Store) {
+  constructor(platform: Platform, slabBytes: number, open: (state: LoadedState) => StateMachine) {
     this.#createStore = open;
     this.#keyspace = new Keyspace(platform, slabBytes);
     this.#sink = new KeyspaceSink(this.#keyspace);
@@ -54,7 +54,7 @@ export class StoreLoader<Store> {
 
   /**
    * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store.
-   * After those writes, call Store.releasePreallocated().
+   * After those writes, call StateMachine.releasePreallocated().
    */
   preallocate(bytes: number, laterBytes = 0): void {
     this.#keyspace.slabs.preallocate(bytes + laterBytes);
@@ -80,7 +80,7 @@ export class StoreLoader<Store> {
   }
 
   /** Returns the loaded store. Call this after the whole stream has been pushed. */
-  finish(): Store {
+  finish(): StateMachine {
     this.#reader.finish();
     this.#keyspace.slabs.releasePreallocated(this.#bytesForLaterWrites);
     this.#keyspace.changes = this.#indexChanges().finish();

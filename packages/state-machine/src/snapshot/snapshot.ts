@@ -577,7 +577,7 @@ export class FrozenStore {
     this.reader.release();
   }
 
-  /** Returns the checksum of the whole frozen state (see Store.stateHash()). */
+  /** Returns the checksum of the whole frozen state (see StateMachine.stateHash()). */
   stateHash(): number {
     return hashSnapshot(this.#platform, this.#state());
   }

@@ -95,7 +95,7 @@ abstract class EntrySink implements StateSink {
   end(_trailer: Uint8Array): void {}
 }
 
-/** Computes the same hash as Store.hash(), directly from a snapshot stream. */
+/** Computes the same hash as StateMachine.hash(), directly from a snapshot stream. */
 export class StateSummary extends EntrySink {
   readonly #platform: Platform;
   hash = 0;
@@ -118,7 +118,7 @@ export class StateSummary extends EntrySink {
 
 /**
  * Copies a snapshot stream for a new cluster: without the alarm CORRUPT, and optionally with its revision raised as by
- * Store.raiseRevision().
+ * StateMachine.raiseRevision().
  */
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;

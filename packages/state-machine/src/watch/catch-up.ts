@@ -30,7 +30,7 @@ import { assert } from '@quorate/common/assert';
 import type { HeldHistory } from '../history/held-history.js';
 import { historyScan } from '../history/history-scan.js';
 import type { Key } from '../model/types.js';
-import type { Store } from '../store.js';
+import type { StateMachine } from '../state-machine.js';
 import { deliverLargeRevision, type LargeRevisionDependencies } from './large-revision.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js';
@@ -45,7 +45,7 @@ const CREDITED_REVISIONS_MAX = 4_096;
 
 /** The hub interface that the catch-up code depends on. */
 export interface CatchUpDependencies extends LargeRevisionDependencies {
-  store(): Store;
+  store(): StateMachine;
   /** The last published revision. */
   publishedRevision(): number;
   syncedWatchers(): WatcherSet;

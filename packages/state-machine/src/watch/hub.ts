@@ -21,7 +21,7 @@ import { assert } from '@quorate/common/assert';
 import type { HeldHistory } from '../history/held-history.js';
 import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
 import type { KeyRange, StoreEvent } from '../model/types.js';
-import type { Store } from '../store.js';
+import type { StateMachine } from '../state-machine.js';
 import { CatchUp } from './catch-up.js';
 import { furthestBehind, type ListedWatcher } from './listing.js';
 import {
@@ -55,7 +55,7 @@ interface Publication {
 
 export class WatchHub {
   readonly limits: WatchLimits;
-  readonly #source: () => Store;
+  readonly #source: () => StateMachine;
   readonly #deps: WatchHubDependencies;
   readonly #catchUp: CatchUp;
   readonly #watcherDeps: WatcherDependencies;
@@ -86,7 +86,7 @@ export class WatchHub {
   #isPolling = false;
 
   /** `source` is a function because installing a snapshot replaces the store object. */
-  constructor(source: () => Store, deps: WatchHubDependencies, limits: Partial<WatchLimits> = {}) {
+  constructor(source: () => StateMachine, deps: WatchHubDependencies, limits: Partial<WatchLimits> = {}) {
     this.limits = { ...WATCH_LIMITS, ...limits };
     for (const [name, limit] of Object.entries(this.limits)) {
       assert(Number.isSafeInteger(limit) && limit > 0, () => `limit ${name} must be a positive integer, got ${limit}`);
@@ -337,7 +337,7 @@ export class WatchHub {
     return this.hasWork;
   }
 
-  #enableEvents(store: Store): void {
+  #enableEvents(store: StateMachine): void {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
     store.deferredKeysMin = this.limits.eventsAtOnceMax;

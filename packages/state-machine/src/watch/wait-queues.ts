@@ -16,7 +16,7 @@
  * which tells the client to read the queue itself.
  */
 import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
-import type { Store } from '../store.js';
+import type { StateMachine } from '../state-machine.js';
 import { HASHED_CHARS_MAX } from './range-index.js';
 import type { WatchEvent, Watcher, WatchHubDependencies, WatchOptions, WatchSink } from './types.js';
 
@@ -34,7 +34,7 @@ const HEX_DIGITS = /^[0-9a-f]{1,16}$/;
 const NO_VALUE = new Uint8Array(0);
 
 export interface WaitQueuesDependencies extends WatchHubDependencies {
-  store(): Store;
+  store(): StateMachine;
   /** Opens an ordinary watcher. */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
 }

@@ -11,8 +11,8 @@ export interface ApplyResult {
   /** The command's changes, in order. Empty if nothing changed or if the store does not collect events. */
   readonly events: readonly StoreEvent[];
   /**
-   * True if `events` may omit some keys of a large deletion. Nobody watches those keys (Store.watchedWithin), or they
-   * lie in `deferred`.
+   * True if `events` may omit some keys of a large deletion. Nobody watches those keys (StateMachine.watchedWithin), or
+   * they lie in `deferred`.
    */
   readonly isPartial?: boolean | undefined;
   /**
@@ -21,13 +21,13 @@ export interface ApplyResult {
    */
   readonly deferred?: readonly KeyRange[] | undefined;
   /**
-   * True if the command was applied, but `response` was truncated to the `resultsMax` limit of Store.apply(). Never
-   * send a truncated response to a client.
+   * True if the command was applied, but `response` was truncated to the `resultsMax` limit of StateMachine.apply().
+   * Never send a truncated response to a client.
    */
   readonly hasTooManyResults?: boolean | undefined;
   /**
-   * True if `events` is incomplete because the command had more events than Store.eventsMax. Watchers must then read
-   * this command's changes from the history.
+   * True if `events` is incomplete because the command had more events than StateMachine.eventsMax. Watchers must then
+   * read this command's changes from the history.
    */
   readonly hasTooManyEvents?: boolean | undefined;
   /** Defined if reads were postponed. `response` then lacks the key-values that these RangeWalks return. */

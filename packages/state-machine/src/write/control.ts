@@ -60,7 +60,7 @@ export function renewalSlackMs(ttlSeconds: number): number {
 
 /** The control state that is saved in a snapshot. */
 export interface ControlState {
-  /** Highest command version allowed in the log (see Store.clusterVersion). */
+  /** Highest command version allowed in the log (see StateMachine.clusterVersion). */
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** The latest offset of wall-clock time from cluster time, and the total time for which cluster time was stopped. */

@@ -56,9 +56,9 @@ export interface MarkerPuts extends MarkerUsage {
 
 /** Upper bounds on the cost of one command, or of several together. */
 export class Cost {
-  /** Bytes added to Store.bytes; 0 if the command adds no data. */
+  /** Bytes added to StateMachine.bytes; 0 if the command adds no data. */
   bytes = 0;
-  /** Bytes added to Store.heapBytes. */
+  /** Bytes added to StateMachine.heapBytes. */
   heapBytes = 0;
   /** CPU work beyond reading the command, in equivalent bytes of log. */
   workBytes = 0;

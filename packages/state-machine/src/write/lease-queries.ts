@@ -1,7 +1,7 @@
 /**
  * The store's queries about leases. They need only the control state, and change nothing.
  *
- * Store inherits them instead of holding them in a field, because users call most of them on the store itself
+ * The store inherits them instead of holding them in a field, because users call most of them on the store itself
  * (StoreReader).
  */
 import { compareByDeadline } from '../keyspace/leases.js';

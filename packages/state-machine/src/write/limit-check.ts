@@ -32,7 +32,7 @@ export function evaluateRateLimit(
   return tokens === undefined ? undefined : evaluateTokenBucket(keyspace, time, put, { tokens, ttlMs });
 }
 
-/** The part of Store that precheckRateLimits() reads. */
+/** The part of StateMachine that precheckRateLimits() reads. */
 interface RateLimitStore {
   readonly keyspace: Keyspace;
   readonly revision: number;

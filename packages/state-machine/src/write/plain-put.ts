@@ -1,7 +1,7 @@
 /**
  * Runs a plain put (codec/plain-put.ts) without a KeyspaceWriter, which is built for commands that can fail halfway.
- * This fast path handles no errors: it takes only a put that succeeds, and leaves every other to Store.apply(). A
- * property test compares the two.
+ * This fast path handles no errors: it takes only a put that succeeds, and leaves every other to StateMachine.apply().
+ * A property test compares the two.
  */
 import type { PlainPut } from '../codec/plain-put.js';
 import type { Keyspace } from '../keyspace/keyspace.js';

@@ -84,8 +84,8 @@ const SCAN_STEPS_MAX = 1_000_000;
 const RESULT_KEY_BYTES = 256;
 
 /**
- * Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax,
- * Store.deferredKeysMin and Store.apply().
+ * Settings that limit the events and results that a command returns. See StateMachine.watchedWithin,
+ * StateMachine.eventsMax, StateMachine.deferredKeysMin and StateMachine.apply().
  */
 export interface OutputOptions {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
@@ -116,7 +116,7 @@ export class KeyspaceWriter {
   /** Steps of the reads that were not postponed, and of the longest of them. */
   #scannedSteps = 0;
   #longestScan = 0;
-  /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
+  /** True if the command's deletions exceeded StateMachine.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
   readonly #limits: WriteLimits | undefined;
   /** The store's revision before the command. */

@@ -18,7 +18,7 @@ import {
   type Permission,
   putOf,
   rangeOf,
-  Store,
+  StateMachine,
   SYSTEM,
   stampTime,
   withAuthor,
@@ -70,14 +70,14 @@ const { operation: anyOperation } = fc.letrec<{ operation: Operation }>((tie) =>
   ),
 }));
 
-function change(store: Store, ...changes: readonly AuthChange[]): void {
+function change(store: StateMachine, ...changes: readonly AuthChange[]): void {
   for (const one of changes) {
     const { response } = store.apply({ operation: { kind: 'auth', ...one }, limits: undefined, author: SYSTEM });
     assert.equal(response.kind, 'auth', JSON.stringify([one, response]));
   }
 }
 
-function refusalOf(store: Store, one: AuthChange): string | undefined {
+function refusalOf(store: StateMachine, one: AuthChange): string | undefined {
   const { response } = store.apply({ operation: { kind: 'auth', ...one }, limits: undefined, author: SYSTEM });
   return response.kind === 'error' ? response.code : undefined;
 }
@@ -86,8 +86,8 @@ function refusalOf(store: Store, one: AuthChange): string | undefined {
  * Returns a store with authentication enabled, in which `anna` has the given permissions. The key `a` is attached to
  * lease 7.
  */
-function guarded(permissions: readonly Permission[]): Store {
-  const store = new Store(platform);
+function guarded(permissions: readonly Permission[]): StateMachine {
+  const store = new StateMachine(platform);
   const leased = putOf('a', Uint8Array.of(1), { lease: 7n });
   store.apply({ operation: { kind: 'lease-grant', lease: 7n, ttlSeconds: 60, timeMs: 0 }, limits: undefined });
   store.apply({ operation: leased, limits: undefined });
@@ -121,7 +121,7 @@ function contains({ key, rangeEnd }: KeyRange, point: string): boolean {
 const keyOnly = (key: string): KeyRange => ({ key, rangeEnd: undefined });
 
 /** A naive permission check that applies the rule in docs/operating/users.md to each sample key. */
-function mayNaively(store: Store, permissions: readonly Permission[], operation: Operation): boolean {
+function mayNaively(store: StateMachine, permissions: readonly Permission[], operation: Operation): boolean {
   const may = (type: Permission['type'], range: KeyRange): boolean =>
     POINTS.filter((point) => contains(range, point)).every((point) =>
       permissions.some((one) => (one.type === type || one.type === 'readwrite') && contains(one, point)),
@@ -151,7 +151,7 @@ const anyPermissions = fc.uniqueArray(anyPermission, {
   selector: ({ key, rangeEnd }) => `${key} ${rangeEnd}`,
 });
 
-function asAnna(store: Store): Author {
+function asAnna(store: StateMachine): Author {
   return { user: 'anna', revision: store.auth.revision };
 }
 
@@ -194,7 +194,7 @@ describe('access control', () => {
   ];
 
   it('user and role operations return the same error codes and auth revisions as in etcd', () => {
-    const store = new Store(platform);
+    const store = new StateMachine(platform);
     const enable: AuthChange = { change: 'enable', tokenKey: TOKEN_KEY };
     assert.equal(refusalOf(store, enable), 'root-user-missing');
     change(store, rooted[0] as AuthChange);
@@ -251,7 +251,7 @@ describe('access control', () => {
   });
 
   it('users and roles are included in snapshots starting with cluster version 3', () => {
-    const store = new Store(platform);
+    const store = new StateMachine(platform);
     store.raiseClusterVersion(2);
     assert.equal(serialise(store.freeze())[4], 3);
     store.raiseClusterVersion(3);

@@ -8,18 +8,18 @@ import { load, platform, serialise } from '@quorate/testkit/common/store';
 import { Authorizer } from '../../src/auth/authorizer.js';
 import { Authors } from '../../src/auth/authors.js';
 import { StoreCodecError } from '../../src/bytes/bytes.js';
-import { type AuthChange, type Author, putOf, Store, SYSTEM } from '../../src/index.js';
+import { type AuthChange, type Author, putOf, StateMachine, SYSTEM } from '../../src/index.js';
 import { type AuthState, FIRST_AUTH_REVISION } from '../../src/model/auth-types.js';
 
 const VALUE = Uint8Array.of(1);
 
-function change(store: Store, ...changes: readonly AuthChange[]): void {
+function change(store: StateMachine, ...changes: readonly AuthChange[]): void {
   for (const one of changes) store.apply({ operation: { kind: 'auth', ...one }, limits: undefined, author: SYSTEM });
 }
 
 /** A store with authentication, where root and anna may do everything. */
-function guarded(): Store {
-  const store = new Store(platform);
+function guarded(): StateMachine {
+  const store = new StateMachine(platform);
   for (const user of ['root', 'anna']) {
     change(store, { change: 'add-user', user, passwordHash: 'x' }, { change: 'grant-role', user, role: 'root' });
   }
@@ -27,11 +27,11 @@ function guarded(): Store {
   return store;
 }
 
-function by(store: Store, user: string): Author {
+function by(store: StateMachine, user: string): Author {
   return { user, revision: store.auth.revision };
 }
 
-function usersOf(store: Store, key: string): readonly (readonly [number, number, string | undefined])[] {
+function usersOf(store: StateMachine, key: string): readonly (readonly [number, number, string | undefined])[] {
   return store.changesOf(key, 10).map(({ revision, version, user }) => [revision, version, user]);
 }
 

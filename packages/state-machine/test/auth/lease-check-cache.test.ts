@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
 import { Authorizer } from '../../src/auth/authorizer.js';
 import { CACHED_RANGES_MAX, RoleUnionCache } from '../../src/auth/unions.js';
-import { type AccessRequest, type AuthState, NO_AUTH, Store } from '../../src/index.js';
+import { type AccessRequest, type AuthState, NO_AUTH, StateMachine } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 
 const MARKERS = 3_000;
@@ -18,7 +18,7 @@ const STATE: AuthState = {
 
 /** Lease 7 has many markers of anna's. `check` returns her verdict, and roughly how many of the keys it has visited. */
 function setUp() {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const { keyspace } = store;
   const attach = (key: string): unknown => apply(store, { ...put(key, ''), lease: 7n });
   apply(store, { kind: 'lease-grant', lease: 7n, ttlSeconds: 60, timeMs: 0 });
@@ -73,7 +73,7 @@ test("a role's key ranges are built once and shared by all users with that role"
     ),
     roles: new Map([roleOf('shared', 'a', 'b'), ...names.map((name) => roleOf(name, 'b', `b${name}`))]),
   };
-  const judge = new Authorizer(state, new Store(platform).keyspace.leasesForAuth, () => 7);
+  const judge = new Authorizer(state, new StateMachine(platform).keyspace.leasesForAuth, () => 7);
   const { mock } = t.mock.method(KeyRanges.prototype, 'add');
   const demand = { kind: 'watch', key: 'a', rangeEnd: 'bben' } as const;
   assert.deepEqual(

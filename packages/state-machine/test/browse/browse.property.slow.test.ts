@@ -10,7 +10,7 @@ import { changesOfKey, changesUnderPrefix, compareRevisions } from '../../src/br
 import { listChildren, measureFolders } from '../../src/browse/folders.js';
 import { search } from '../../src/browse/search.js';
 import type { BrowseView, IncrementalTask } from '../../src/browse/view.js';
-import { type AuthChange, type Command, rangeOf, Store, SYSTEM } from '../../src/index.js';
+import { type AuthChange, type Command, rangeOf, StateMachine, SYSTEM } from '../../src/index.js';
 import { prefixInterval } from '../../src/keyspace/key-ranges.js';
 
 const word = (minLength: number, maxLength: number): fc.Arbitrary<string> =>
@@ -47,7 +47,7 @@ const scenario = fc.record({
 });
 type Scenario = typeof scenario extends fc.Arbitrary<infer Value> ? Value : never;
 
-function run(store: Store, operation: Command['operation']): void {
+function run(store: StateMachine, operation: Command['operation']): void {
   store.apply({ operation, limits: undefined, author: SYSTEM });
 }
 
@@ -60,7 +60,7 @@ function finish<Result>(work: IncrementalTask<Result>): Result {
 
 /** A store, and its visible keys at every revision as the judge of range reads sees them. */
 class World {
-  readonly store = new Store(platform, { slabBytes: 4096, markedKeysMin: 4 });
+  readonly store = new StateMachine(platform, { slabBytes: 4096, markedKeysMin: 4 });
   readonly states: Map<string, { value: string; modRevision: number }>[] = [new Map(), new Map()];
   readonly #isRestricted: boolean;
 
@@ -270,7 +270,7 @@ test('the history of a prefix or key lists changes to readable keys only, newest
 });
 
 test('a case-insensitive search finds a match anywhere in a long value', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const sought = Buffer.from('GRÜN (€)').toString('latin1');
   const offsets = [0, 4090, 4096, 1_000_000];
   for (const at of offsets) run(store, put(`at ${at}`, `${'x'.repeat(at)}${sought}${'y'.repeat(5000)}`));

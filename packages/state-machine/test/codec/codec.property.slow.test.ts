@@ -13,7 +13,7 @@ import {
   encodeCommand,
   encodeResponse,
   type Response,
-  Store,
+  StateMachine,
   StoreCodecError,
   stampTime,
   TIME_MS_MAX,
@@ -150,7 +150,7 @@ test('the codec either rejects or round-trips a command or response with a rando
 test('any store round-trips through a snapshot', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), fc.integer({ min: 1, max: 200 }), (commands, chunkBytes) => {
-      const store = new Store(platform);
+      const store = new StateMachine(platform);
       for (const command of commands) store.apply(command);
       const stream = serialise(store.freeze());
       const loaded = load(stream, chunkBytes);
@@ -263,8 +263,8 @@ test('the codec rejects every lease command that has the "limits" field set', ()
   }
 });
 
-function sample(): Store {
-  const store = new Store(platform);
+function sample(): StateMachine {
+  const store = new StateMachine(platform);
   for (const [lease, ttlSeconds] of [
     [9n, 60],
     [-3n, 9_000_000_000],

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ALL, apply, del, load, platform, put, serialise, sweepAll, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type HistoryScan, historyScan, Store } from '../../src/index.js';
+import { type HistoryScan, historyScan, StateMachine } from '../../src/index.js';
 import { CHANGE_BYTES, RevisionIndex } from '../../src/keyspace/revision-index.js';
 import { NO_VERSION, type Version } from '../../src/keyspace/versions.js';
 import { showEvent } from '../../src/reference/model-format.js';
@@ -11,8 +11,8 @@ import { showEvent } from '../../src/reference/model-format.js';
 const compact = (revision: number) => ({ kind: 'compact', revision }) as const;
 
 /** Returns a store in which the keys k0 to k9 were written repeatedly. The first write creates revision 2. */
-function filled(puts: number): Store {
-  const store = new Store(platform);
+function filled(puts: number): StateMachine {
+  const store = new StateMachine(platform);
   for (let index = 0; index < puts; index++) apply(store, put(`k${index % 10}`, `v${index}`));
   return store;
 }
@@ -26,7 +26,7 @@ function all(scan: HistoryScan, versionsMax = 1000): string[] {
 }
 
 test('[E19] [E21] a history scan returns events in order, with previous values where available', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   apply(store, put('a', '1'));
   apply(store, put('a', '2'));
   apply(store, del('a'));
@@ -45,7 +45,7 @@ test('[E19] [E21] a history scan returns events in order, with previous values w
 });
 
 test('[B76] a history scan returns a deletion that happened at the compacted revision', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   apply(store, put('a', '1'));
   apply(store, put('b', '1'));
   apply(store, del('a'));

@@ -21,7 +21,7 @@ import {
   txn,
 } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type FrozenStore, historyScan, Store } from '../../src/index.js';
+import { type FrozenStore, historyScan, StateMachine } from '../../src/index.js';
 import { KeyTable, PACKED_BYTES_MAX } from '../../src/keyspace/key-table.js';
 
 const compact = (revision: number) => ({ kind: 'compact', revision }) as const;
@@ -34,7 +34,7 @@ const anyKey = fc
   )
   .map(([prefix, rest]) => 'p'.repeat(prefix) + rest.join(''));
 
-function keysOf(source: Store | FrozenStore, from = '\0'): string[] {
+function keysOf(source: StateMachine | FrozenStore, from = '\0'): string[] {
   const response = source.range(range(from, '\0'));
   assert.equal(response.kind, 'range');
   return response.keyValues.map(({ key }) => key);
@@ -62,7 +62,7 @@ test('the key table reads, copies and compares stored keys correctly', () => {
 test('keys of any length are found and listed in order, before and after a snapshot is loaded', () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400, size: 'max' }), fc.array(anyKey), (keys, sought) => {
-      const store = new Store(platform);
+      const store = new StateMachine(platform);
       for (const key of keys) apply(store, put(key, ''));
       const sorted = [...new Set(keys)].toSorted();
       for (const each of [store, load(serialise(store.freeze()))]) {
@@ -83,7 +83,7 @@ test('keys of any length are found and listed in order, before and after a snaps
 const numbered = (index: number, length = 12): string => String(index).padStart(length, '0');
 
 /** Deletes all but every 50th key, and leaves compacted tombstones behind. */
-function thinOut(store: Store, count: number, length?: number): void {
+function thinOut(store: StateMachine, count: number, length?: number): void {
   for (let index = 0; index < count; index += 50) {
     apply(store, del(numbered(index + 1, length), numbered(index + 50, length)));
   }
@@ -92,7 +92,7 @@ function thinOut(store: Store, count: number, length?: number): void {
 }
 
 test('the key table releases most of its memory when only a few scattered keys remain', () => {
-  const store = new Store(platform, { collectEvents: false });
+  const store = new StateMachine(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(numbered(index), ''));
   const { keys } = store.keyspace.versions;
   const { allocatedBytes } = keys;
@@ -108,7 +108,7 @@ test('the key table releases most of its memory when only a few scattered keys r
 
 for (const length of [12, PACKED_BYTES_MAX + 1]) {
   test(`frozen views keep their ${length}-byte keys intact during garbage collection`, () => {
-    const store = new Store(platform, { collectEvents: false });
+    const store = new StateMachine(platform, { collectEvents: false });
     for (let index = 0; index < 2000; index++) apply(store, put(numbered(index, length), ''));
     thinOut(store, 2000, length);
     const views: { readonly view: FrozenStore; readonly keys: readonly string[] }[] = [];
@@ -141,7 +141,7 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
 }
 
 test('the history at the compacted revision shows only the put for a key that was deleted and recreated', () => {
-  const store = new Store(platform, { markedKeysMin: 1 });
+  const store = new StateMachine(platform, { markedKeysMin: 1 });
   for (let index = 0; index < 300; index++) apply(store, put(numbered(index), ''));
   const again = Array.from({ length: 100 }, (_, index) => put(numbered(100 + index), 'again'));
   apply(store, txn([], [del('0', '\0'), ...again]));
@@ -160,7 +160,7 @@ test('the history at the compacted revision shows only the put for a key that wa
 });
 
 test('reusing freed memory for a tombstone does not corrupt the history', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   for (let index = 0; index < 10_000; index++) apply(store, put(`k${numbered(index)}`, ''));
   apply(store, put('a', ''));
   apply(store, txn([], [del('k', 'l'), del('a', '\0'), put('a', '')]));
@@ -179,7 +179,7 @@ test('deleted keys that a range read still needs are kept outside the JavaScript
     return getHeapStatistics().used_heap_size;
   };
   const keys = 100_000;
-  const store = new Store(platform, { collectEvents: false });
+  const store = new StateMachine(platform, { collectEvents: false });
   for (let index = 0; index < keys; index++) apply(store, put(numbered(index, PACKED_BYTES_MAX), ''));
   const slices = store.rangeInSlices(ALL);
   assert.ok(!('kind' in slices));
@@ -195,7 +195,7 @@ test('deleted keys that a range read still needs are kept outside the JavaScript
 });
 
 function heapBytesOf(key: string, lease = 0n): number {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   apply(store, { kind: 'lease-grant', lease: 1n, ttlSeconds: 10, timeMs: 0 });
   apply(store, put(key, '', { lease }));
   store.checkInvariants();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, load, platform, put, range, serialise, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type LeaseId, type LeaseInfo, type Response, Store } from '../../src/index.js';
+import { type LeaseId, type LeaseInfo, type Response, StateMachine } from '../../src/index.js';
 
 const grant = (lease: LeaseId, ttlSeconds: number, timeMs: number) =>
   ({ kind: 'lease-grant', lease, ttlSeconds, timeMs }) as const;
@@ -17,8 +17,8 @@ function refusedWith(response: Response, code: string): void {
   assert.deepEqual(response, { kind: 'error', code });
 }
 
-function open(...leases: LeaseId[]): Store {
-  const store = new Store(platform);
+function open(...leases: LeaseId[]): StateMachine {
+  const store = new StateMachine(platform);
   leases.forEach((lease) => apply(store, grant(lease, 10, 0)));
   return store;
 }
@@ -201,7 +201,7 @@ test('expired leases are found correctly after random grants, renewals and remov
   const anyStep = fc.tuple(fc.constantFrom('grant', 'renew', 'end'), fc.nat(40), fc.nat(100));
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 200, size: 'max' }), fc.nat(110), (steps, timeMs) => {
-      const leases = new Store(platform).keyspace.leases;
+      const leases = new StateMachine(platform).keyspace.leases;
       for (const [kind, id, deadlineMs] of steps) {
         const lease = BigInt(id + 1);
         if (kind === 'end' ? leases.has(lease) : kind === (leases.has(lease) ? 'renew' : 'grant')) {
@@ -218,7 +218,7 @@ test('expired leases are found correctly after random grants, renewals and remov
 });
 
 test('a frozen view of the leases is unaffected by thousands of later changes', () => {
-  const leases = new Store(platform).keyspace.leases;
+  const leases = new StateMachine(platform).keyspace.leases;
   const model = new Map<LeaseId, LeaseInfo>();
   const frozen: { readonly grants: Iterable<LeaseInfo>; readonly expected: readonly LeaseInfo[] }[] = [];
   // End the leases in bursts. Leases are stored in blocks, so bursts test both emptied blocks and blocks with a few

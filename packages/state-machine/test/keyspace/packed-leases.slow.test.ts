@@ -13,7 +13,7 @@ import {
   LEASES_MAX,
   type LeaseId,
   type LeaseInfo,
-  Store,
+  StateMachine,
 } from '../../src/index.js';
 import { LeaseRows } from '../../src/keyspace/lease-rows.js';
 import { compareByDeadline, keyTtlLease, PACKED_LEASE_BYTES } from '../../src/keyspace/leases.js';
@@ -23,20 +23,20 @@ const lasting = (key: string, lease: LeaseId, ttlMs = 60_000) =>
 const name = (number: number): string => `key${1_000 + number}`;
 const grant = (lease: LeaseId) => ({ kind: 'lease-grant', lease, ttlSeconds: 60, timeMs: 0 }) as const;
 
-function open(clusterVersion: number): Store {
-  const store = new Store(platform, { markedKeysMin: 8 });
+function open(clusterVersion: number): StateMachine {
+  const store = new StateMachine(platform, { markedKeysMin: 8 });
   store.raiseClusterVersion(clusterVersion);
   return store;
 }
 
-function sweep(store: Store): void {
+function sweep(store: StateMachine): void {
   apply(store, { kind: 'compact', revision: store.revision });
   while (store.sweep(1_000));
 }
 
 /** A store beside a model of its leases: a Map in grant order, and the lease of each key. */
 class Pair {
-  store: Store;
+  store: StateMachine;
   readonly #leases = new Map<LeaseId, { info: LeaseInfo; readonly keys: Set<string> }>();
   readonly #leaseOf = new Map<string, LeaseId>();
   #timeMs = 0;
@@ -242,7 +242,7 @@ test('the hash seed spreads out lease ids that were chosen to collide', () => {
 });
 
 test('leases() omits the leases created for key TTLs if the list would be too large', () => {
-  const store = new Store({ ...platform, heapBytes: 100_000 });
+  const store = new StateMachine({ ...platform, heapBytes: 100_000 });
   store.raiseClusterVersion(7);
   apply(store, grant(-1n));
   for (let number = 1; number < 100; number++) apply(store, lasting(name(number), BigInt(number)));

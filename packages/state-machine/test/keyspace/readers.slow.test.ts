@@ -8,23 +8,23 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, text } from '@quorate/testkit/common/store';
-import { type FrozenStore, historyScan, nextSlice, putOf, type RangeWalk, Store } from '../../src/index.js';
+import { type FrozenStore, historyScan, nextSlice, putOf, type RangeWalk, StateMachine } from '../../src/index.js';
 import { Cursor } from '../../src/keyspace/cursor.js';
 
 const KEYS = 200;
 /** Memory of one version of each key. */
 const ROUND_BYTES = KEYS * 125;
 
-function compactAll(store: Store): void {
+function compactAll(store: StateMachine): void {
   apply(store, { kind: 'compact', revision: store.revision });
   sweepAll(store);
 }
 
-function writeRound(store: Store, round: number, keys = KEYS): void {
+function writeRound(store: StateMachine, round: number, keys = KEYS): void {
   for (let at = 0; at < keys; at++) apply(store, put(`k${at}`, `${round}`.padEnd(100, '.')));
 }
 
-function stalledList(store: Store, operation = ALL): RangeWalk {
+function stalledList(store: StateMachine, operation = ALL): RangeWalk {
   const walk = store.walkRange(operation);
   assert.ok(!('kind' in walk));
   walk.retain();
@@ -39,7 +39,7 @@ function roundsIn(walk: RangeWalk): readonly [readonly number[], number] {
 }
 
 test('a snapshot or range read pins one version per key, however often the keys are overwritten', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];
   writeRound(store, 1);
@@ -65,7 +65,7 @@ test('a snapshot or range read pins one version per key, however often the keys 
 });
 
 test('a range read does not retain keys that are both created and deleted while it runs', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   writeRound(store, 0);
   stalledList(store);
   for (let job = 0; job < 500; job++) {
@@ -78,7 +78,7 @@ test('a range read does not retain keys that are both created and deleted while 
 });
 
 test('deleted keys that a reader still needs do not count towards the quotas', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   writeRound(store, 0);
   const { bytes, heapBytes } = store;
   const list = stalledList(store);
@@ -92,7 +92,7 @@ test('deleted keys that a reader still needs do not count towards the quotas', (
 });
 
 test('a stalled read of small values does not keep large buffers in memory', () => {
-  const store = new Store(platform, { slabBytes: 64 * 1024 });
+  const store = new StateMachine(platform, { slabBytes: 64 * 1024 });
   for (let round = 0; round < 6; round++) {
     for (let at = 0; at < KEYS; at++) {
       apply(store, put(`k${at}`, ''));
@@ -106,7 +106,7 @@ test('a stalled read of small values does not keep large buffers in memory', () 
 });
 
 test('only the reader that retains the most memory is aborted when the limit is exceeded', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 1.2 * ROUND_BYTES });
+  const store = new StateMachine(platform, { slowReadersBytesMax: 1.2 * ROUND_BYTES });
   writeRound(store, 0);
   const costly = stalledList(store);
   writeRound(store, 1);
@@ -123,7 +123,7 @@ test('only the reader that retains the most memory is aborted when the limit is 
 });
 
 test('memory shared by several readers counts only once towards the limit', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   writeRound(store, 0);
   const lists = Array.from({ length: 20 }, () => stalledList(store));
   writeRound(store, 1);
@@ -136,7 +136,7 @@ test('memory shared by several readers counts only once towards the limit', () =
 });
 
 test('readers are aborted when their copies of the tree exceed the heap limit', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.readers.limits = () => ({ bytes: Number.POSITIVE_INFINITY, heapBytes: 10_000 });
   for (let round = 0; round < 20; round++) {
     writeRound(store, round);
@@ -147,7 +147,7 @@ test('readers are aborted when their copies of the tree exceed the heap limit', 
 });
 
 test('a snapshot remains readable after its reader exceeds the memory limit', () => {
-  const store = new Store(platform, { slowReadersBytesMax: ROUND_BYTES / 2 });
+  const store = new StateMachine(platform, { slowReadersBytesMax: ROUND_BYTES / 2 });
   writeRound(store, 0);
   const [snapshot, hash] = [store.freeze(), store.stateHash()];
   writeRound(store, 1);
@@ -160,7 +160,7 @@ function abortedReaders(): {
   readonly backup: FrozenStore;
   readonly versions: WeakRef<object>;
 } {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   writeRound(store, 0);
   const walk = stalledList(store, { ...ALL, sortTarget: 'mod' });
   walk.step();
@@ -179,7 +179,7 @@ test('an aborted range read or backup does not keep the store in memory', async 
 });
 
 test('processing a large range deletion does not visit keys that were deleted earlier', (t) => {
-  const store = new Store(platform, { markedKeysMin: KEYS, collectEvents: false });
+  const store = new StateMachine(platform, { markedKeysMin: KEYS, collectEvents: false });
   const fill = (round: number): void => {
     for (let at = 0; at < KEYS; at++) apply(store, put(`job/${1e6 + round * KEYS + at}`, ''));
     apply(store, del('job/', 'job0'));

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, hashOf, load, platform, put, range, serialise, sweepAll } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 import { CHANGE_BYTES } from '../../src/keyspace/revision-index.js';
 
 const key = (index: number): string => `k${String(index).padStart(5, '0')}`;
 
-function filled(order: readonly number[]): Store {
-  const store = new Store(platform, { slabBytes: 4096, collectEvents: false });
+function filled(order: readonly number[]): StateMachine {
+  const store = new StateMachine(platform, { slabBytes: 4096, collectEvents: false });
   order.forEach((index) => apply(store, put(key(index), `v${index}`)));
   return store;
 }
@@ -88,7 +88,7 @@ const long = (index: number): string => key(index).padEnd(200, 'x');
 test("the tree's inner nodes do not retain long keys that have been removed", () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 7, 64, 4_999), fc.integer({ min: 1, max: 4_999 }), (stride, count) => {
-      const store = new Store(platform, { collectEvents: false });
+      const store = new StateMachine(platform, { collectEvents: false });
       for (let index = 0; index < 5_000; index++) apply(store, put(long(index), ''));
       for (let step = 0; step < count; step++) apply(store, del(long((step * stride) % 5_000)));
       apply(store, { kind: 'compact', revision: store.revision });

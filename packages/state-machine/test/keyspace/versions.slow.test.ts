@@ -16,7 +16,7 @@ import {
   sweepAll,
 } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 import { type KeyHandle, KeyTable } from '../../src/keyspace/key-table.js';
 import { NO_SLAB, Slabs } from '../../src/keyspace/slabs.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from '../../src/keyspace/versions.js';
@@ -91,7 +91,7 @@ test('empty pages are released, and freeing a version twice throws', () => {
 });
 
 test('deleting and compacting many keys frees the memory of their versions', () => {
-  const store = new Store(platform, { collectEvents: false });
+  const store = new StateMachine(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(`key ${index}`, ''));
   const { allocatedBytes } = store.keyspace.versions;
   apply(store, del('k', 'l'));
@@ -103,7 +103,7 @@ test('deleting and compacting many keys frees the memory of their versions', () 
 });
 
 test('a frozen view is unaffected when the memory of its tombstones is reused', () => {
-  const store = new Store(platform, { slabBytes: 4096 });
+  const store = new StateMachine(platform, { slabBytes: 4096 });
   for (const key of ['a', 'b', 'c', 'd']) apply(store, put(key, key));
   apply(store, del('b', 'd'));
   apply(store, put('c', 'again'));
@@ -126,7 +126,7 @@ test('a frozen view is unaffected when the memory of its tombstones is reused', 
 });
 
 test('a compacted tombstone stays in memory only while a frozen view can still read it', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   apply(store, put('a', ''));
   apply(store, put('b', ''));
   apply(store, del('a'));
@@ -145,7 +145,7 @@ test('a compacted tombstone stays in memory only while a frozen view can still r
 });
 
 test('streaming from a released view throws', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   for (let index = 0; index < 100; index++) apply(store, put(`${index}`, ''));
   const view = store.freeze();
   const chunks = view.chunks();
@@ -175,7 +175,7 @@ test('searching a leaf node returns the same result from any starting position',
 });
 
 test('repeated lookups find most keys with a single comparison', (t) => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const keys = Array.from({ length: 5000 }, (_, at) => `key/${String((at * 7919) % 5000).padStart(10, '0')}/kkkk`);
   const { tree, keys: keyTable } = store.keyspace;
   for (const key of keys) apply(store, put(key, 'value'));

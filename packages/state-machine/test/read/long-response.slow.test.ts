@@ -13,7 +13,7 @@ import {
   putOf,
   type RangeWalk,
   type Response,
-  Store,
+  StateMachine,
 } from '../../src/index.js';
 import { POSTPONING_OPERATIONS_MAX } from '../../src/read/long-response.js';
 import { anyCommand, anyDelete, anyKey, anyPut, anyRangeOperation, anyTxn } from '../arbitraries.js';
@@ -33,8 +33,8 @@ function completed({ response, walks }: LongResponse): Response {
   return { ...response, keyValues: found, more: walk.more, count: walk.count };
 }
 
-function filled(keys: number): Store {
-  const store = new Store(platform);
+function filled(keys: number): StateMachine {
+  const store = new StateMachine(platform);
   for (let at = 0; at < keys; at++) apply(store, put(`k${String(at).padStart(5, '0')}`, `${at}`));
   return store;
 }
@@ -53,7 +53,10 @@ test('a deferred read in a transaction sees the writes before it, but not those 
   let postponed = 0;
   fc.assert(
     fc.property(commands, fc.array(anyOperation, { maxLength: 5 }), commands, (before, operations, after) => {
-      const stores = [new Store(platform), new Store(platform, { markedKeysMin: 1, slabBytes: 256 })] as const;
+      const stores = [
+        new StateMachine(platform),
+        new StateMachine(platform, { markedKeysMin: 1, slabBytes: 256 }),
+      ] as const;
       const [eager, lazy] = stores;
       for (const store of stores) {
         for (const command of before) store.apply(command);
@@ -115,21 +118,21 @@ test('a transaction with very many operations runs its reads immediately instead
 });
 
 /** Runs a command with a large response, and leaves the response unread. */
-function stall(store: Store, operation: Command['operation']): RangeWalk {
+function stall(store: StateMachine, operation: Command['operation']): RangeWalk {
   const [walk] = store.apply({ operation, limits: undefined }, Number.POSITIVE_INFINITY, true).walks?.values() ?? [];
   assert.ok(walk !== undefined);
   walk.retain();
   return walk;
 }
 
-function overwrite(store: Store, prefix: string, from: number, keys: number): void {
+function overwrite(store: StateMachine, prefix: string, from: number, keys: number): void {
   for (let at = from; at < from + keys; at++) apply(store, put(`${prefix}${at % 5000}`, 'v'.repeat(100)));
   apply(store, { kind: 'compact', revision: store.revision });
   for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
 }
 
 test('memory stays bounded when clients do not read their transaction responses', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  const store = new StateMachine(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const { bytes } = store;
   let peakBytes = 0;
@@ -142,7 +145,7 @@ test('memory stays bounded when clients do not read their transaction responses'
 });
 
 test('history retained for a snapshot does not cause a range read to be aborted', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  const store = new StateMachine(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const snapshot = store.freeze();
   overwrite(store, 'k', 0, 5000);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, platform, put, range, sweepAll, txn } from '@quorate/testkit/common/store';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 
 const KEYS = 3000;
 
@@ -16,7 +16,7 @@ function draws(): (below: number) => number {
 }
 
 test('a paginated read at a past revision reports the key count as of that revision', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const draw = draws();
   const key = (): string => `k${draw(KEYS)}`;
   const change = (): void => {
@@ -60,7 +60,7 @@ test('a paginated read at a past revision reports the key count as of that revis
 });
 
 test('paginating over deleted keys at a past revision does not rescan all keys for each page', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const keys = 20_000;
   for (let i = 0; i < keys; i++) apply(store, put(`k${i}`, ''));
   const { revision } = store;

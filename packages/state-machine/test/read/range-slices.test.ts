@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { ALL, apply, del, platform, put, range, sweepAll } from '@quorate/testkit/common/store';
-import { type KeyValue, type RangeOperation, Store } from '../../src/index.js';
+import { type KeyValue, type RangeOperation, StateMachine } from '../../src/index.js';
 
 const KEYS = 2_500;
 
 /** Every third key is deleted, and every fifth is written again. */
-function filled(): Store {
-  const store = new Store(platform, { slabBytes: 64 * 1024 });
+function filled(): StateMachine {
+  const store = new StateMachine(platform, { slabBytes: 64 * 1024 });
   for (let i = 0; i < KEYS; i++) apply(store, put(`key-${i}`, `${i}`));
   for (let i = 0; i < KEYS; i += 3) apply(store, del(`key-${i}`));
   for (let i = 0; i < KEYS; i += 5) apply(store, put(`key-${i}`, 'again'));

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, platform, put, range, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 import { anyCommand, anyKey, anyRangeOperation } from '../arbitraries.js';
 
 test('a query reads unchanged keys at an earlier revision without a walk', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const keys = Array.from({ length: 1_000 }, (_, at) => `k${at}`);
   for (const key of keys) apply(store, put(key, 'v'));
   const { revision } = store;
@@ -25,7 +25,7 @@ test('a query of one key returns what a walk returns, at every revision', () => 
     anyKey,
     anyRangeOperation,
     (commands, key, read) => {
-      const store = new Store(platform);
+      const store = new StateMachine(platform);
       for (const command of commands) store.apply(command);
       for (let revision = 1; revision <= store.revision + 1; revision++) {
         const query = txn([], [{ ...read, key, rangeEnd: undefined, revision }]);

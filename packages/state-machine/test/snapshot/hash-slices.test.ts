@@ -2,19 +2,19 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { apply, del, hashOf, platform, put, sweepAll } from '@quorate/testkit/common/store';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 import type { StateHasher } from '../../src/snapshot/snapshot.js';
 
 const KEYS = 400;
 const VALUE = 'v'.repeat(2_000);
 
-function filled(): Store {
-  const store = new Store(platform, { slabBytes: 64 * 1024 });
+function filled(): StateMachine {
+  const store = new StateMachine(platform, { slabBytes: 64 * 1024 });
   for (let i = 0; i < KEYS; i++) apply(store, put(`key-${i}`, `${VALUE}${i}`));
   return store;
 }
 
-function begun(store: Store, revision?: number): StateHasher {
+function begun(store: StateMachine, revision?: number): StateHasher {
   const hashing = store.hashInSlices(revision);
   assert.ok(!('kind' in hashing));
   return hashing;
@@ -39,7 +39,7 @@ describe('incremental hashing', () => {
   });
 
   test('a hash is unaffected by a compaction up to the revision being hashed', () => {
-    const store = new Store(platform);
+    const store = new StateMachine(platform);
     // Keys are overwritten, deleted and created again, so that a compaction drops something at each revision.
     for (let i = 0; i < 300; i++) apply(store, i % 7 === 3 ? del(`key-${i % 11}`) : put(`key-${i % 11}`, `${i}`));
     const first = store.revision - 100;
@@ -66,7 +66,7 @@ describe('incremental hashing', () => {
   });
 
   test('hashing skips a large number of compacted keys in several small steps', () => {
-    const store = new Store(platform);
+    const store = new StateMachine(platform);
     for (let i = 0; i < 30_000; i++) apply(store, put(`key-${i}`, 'v'));
     apply(store, del('key-', 'key.'));
     apply(store, put('last', 'one'));

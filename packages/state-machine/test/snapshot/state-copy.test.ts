@@ -4,7 +4,7 @@ import { mock, test } from 'node:test';
 import { crc32 } from 'node:zlib';
 import { apply, hashOf, load, platform, put, serialise, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { StateCopy, StateReader, type StateSink, StateSummary, Store, SYSTEM } from '../../src/index.js';
+import { StateCopy, StateMachine, StateReader, type StateSink, StateSummary, SYSTEM } from '../../src/index.js';
 import { Slabs } from '../../src/keyspace/slabs.js';
 import { anyCommand } from '../arbitraries.js';
 
@@ -32,7 +32,7 @@ test('a snapshot can be hashed or copied correctly without being loaded into a s
       fc.integer({ min: 1, max: 300 }),
       fc.integer({ min: 1, max: 1000 }),
       (commands, chunkBytes, raiseBy) => {
-        const store = new Store(platform);
+        const store = new StateMachine(platform);
         for (const command of commands) store.apply(command);
         const stream = serialise(store.freeze());
         const summary = new StateSummary(platform);
@@ -61,7 +61,7 @@ test('a snapshot can be hashed or copied correctly without being loaded into a s
 });
 
 test('a small snapshot is copied in one chunk even if its keys have several versions', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   for (let n = 0; n < 200; n++) apply(store, txn([], [put(`a${n % 100}`, 'value'), put(`b${n}`, 'value')]));
   let pieces = 0;
   const stream = serialise(store.freeze());
@@ -77,9 +77,9 @@ test('a store loaded from a snapshot uses leftover preallocated memory for later
     if (bytes === slabBytes) slabs++;
     return platform.allocate(bytes);
   };
-  const loader = Store.loader({ ...platform, allocate }, { slabBytes });
+  const loader = StateMachine.loader({ ...platform, allocate }, { slabBytes });
   loader.preallocate(10 * slabBytes, 3 * slabBytes);
-  loader.push(serialise(new Store(platform).freeze()));
+  loader.push(serialise(new StateMachine(platform).freeze()));
   const store = loader.finish();
   const fillSlab = (): void => {
     for (let n = 0; n < 10; n++) apply(store, put('key', 'v'.repeat(400)));
@@ -106,7 +106,7 @@ test('preallocated memory is released when a large value needs a buffer of its o
 });
 
 test('a snapshot written by an older release can be copied and then loaded', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);
   const stream = Buffer.from(serialise(store.freeze()));

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 
 const KEYS = 2_000;
 
-function weightOf(store: Store): number {
+function weightOf(store: StateMachine): number {
   const frozen = store.freeze();
   const chunks = frozen.chunks();
   let bytes = 0;
@@ -18,7 +18,7 @@ function weightOf(store: Store): number {
 describe('the snapshot size estimate', () => {
   for (const valueBytes of [0, 10, 256, 5_000]) {
     test(`is within 10% of the actual size for ${valueBytes}-byte values`, () => {
-      const store = new Store(platform, { collectEvents: false });
+      const store = new StateMachine(platform, { collectEvents: false });
       for (let i = 0; i < KEYS; i++) apply(store, put(`key-${i}`.padEnd(32, 'k'), 'v'.repeat(valueBytes)));
       const weight = weightOf(store);
       assert.ok(Math.abs(store.streamBytes - weight) < weight / 10, `${store.streamBytes} for ${weight}`);

@@ -15,7 +15,7 @@ import * as fc from 'fast-check';
 import {
   type Command,
   type KeyRange,
-  Store,
+  StateMachine,
   type StoreEvent,
   type StoreOptions,
   type WatchEvent,
@@ -284,9 +284,9 @@ function rethrow(error: unknown): never {
 }
 
 class World {
-  store: Store = new Store(platform, STORE_OPTIONS);
+  store: StateMachine = new StateMachine(platform, STORE_OPTIONS);
   /** The reference store, which receives the same commands as `store`. */
-  readonly truth: Store = new Store(platform);
+  readonly truth: StateMachine = new StateMachine(platform);
   readonly history: StoreEvent[] = [];
   /** Events whose key was changed again within the same revision. */
   readonly #overwritten: Set<StoreEvent> = new Set();

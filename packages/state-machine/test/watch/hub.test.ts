@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { del, load, platform, put, serialise, sweepAll, txn } from '@quorate/testkit/common/store';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
 test('a watch without a start revision receives only new events', () => {
@@ -408,7 +408,7 @@ test('the watch hub throws when it is misused, for example when a revision is sk
   bench.hub.publish([], 1);
   watcher.close();
   bench.watch(watchOf('a')).watcher.resume();
-  bench.store = new Store(platform);
+  bench.store = new StateMachine(platform);
   assert.throws(() => bench.hub.onStoreReplaced(), /the revision went backwards/);
   const other = new Bench();
   assert.throws(() => other.watch(watchOf('b', 'a')), /empty range/);

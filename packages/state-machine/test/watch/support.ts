@@ -6,7 +6,7 @@
 import { platform, text } from '@quorate/testkit/common/store';
 import {
   type Command,
-  Store,
+  StateMachine,
   type StoreEvent,
   type WatchEvent,
   type Watcher,
@@ -63,7 +63,7 @@ export class Recorder {
 }
 
 export class Bench {
-  store: Store = new Store(platform, { slabBytes: 256, collectEvents: false });
+  store: StateMachine = new StateMachine(platform, { slabBytes: 256, collectEvents: false });
   readonly hub: WatchHub;
   wakes = 0;
   readonly faults: unknown[] = [];

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, platform, put, sweepAll, txn } from '@quorate/testkit/common/store';
-import { type Command, type Operation, type PutOperation, rangeOf, Store } from '../../src/index.js';
+import { type Command, type Operation, type PutOperation, rangeOf, StateMachine } from '../../src/index.js';
 import { KEY_OVERHEAD_BYTES } from '../../src/keyspace/keyspace.js';
 import { precheckRateLimits } from '../../src/write/limit-check.js';
 import { validateOperation } from '../../src/write/txn.js';
@@ -19,8 +19,8 @@ const check = (prefix: string, lease: number): PutOperation =>
   put(prefix, '', { lease: BigInt(lease), update: { computation: undefined, ttlMs: 5_000, slots: 1 } });
 
 /** All keys share the lease of the key `z`. */
-function filled(key: (at: number) => string = name): Store {
-  const store = new Store(platform, { collectEvents: false });
+function filled(key: (at: number) => string = name): StateMachine {
+  const store = new StateMachine(platform, { collectEvents: false });
   store.raiseClusterVersion(7);
   apply(store, lasting('z', 1n));
   apply(
@@ -33,7 +33,7 @@ function filled(key: (at: number) => string = name): Store {
   return store;
 }
 
-function versionsWrittenBy(store: Store, operation: Command['operation']): number {
+function versionsWrittenBy(store: StateMachine, operation: Command['operation']): number {
   const { count } = store.keyspace.versions;
   assert.notEqual(apply(store, operation).kind, 'error');
   return store.keyspace.versions.count - count;

@@ -6,7 +6,7 @@ import {
   type Command,
   decodeCommand,
   encodeCommand,
-  Store,
+  StateMachine,
   stampTime,
   withAuthor,
   withRequestId,
@@ -24,7 +24,7 @@ function commandOf(operation: Command['operation']): Command {
 }
 
 test('an out-of-bounds increment rolls back its transaction, and a retry returns the same error', () => {
-  let store = new Store(platform);
+  let store = new StateMachine(platform);
   store.raiseClusterVersion(9);
   store.dates.record(NOW_MS / 1000, store);
   store.apply(commandOf(put('full', '1')));

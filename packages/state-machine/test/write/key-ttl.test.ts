@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { platform, put } from '@quorate/testkit/common/store';
-import { Store } from '../../src/index.js';
+import { StateMachine } from '../../src/index.js';
 
 /**
  * Applies a transaction for each list of keys, which gives its number as the id of a new lease. Returns the leases that
  * are left.
  */
 function leasesAfter(clusterVersion: number, ...transactions: readonly string[][]): readonly bigint[] {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(clusterVersion);
   for (const [at, keys] of transactions.entries()) {
     const success = keys.map((key) =>

@@ -1,4 +1,4 @@
-/** Tests that Store.applyPlainPut() does exactly what decodeCommand() and Store.apply() do. */
+/** Tests that StateMachine.applyPlainPut() does exactly what decodeCommand() and StateMachine.apply() do. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rounds } from '@quorate/testkit/common/rounds';
@@ -9,7 +9,7 @@ import {
   type Command,
   encodeCommand,
   PlainPutReader,
-  Store,
+  StateMachine,
   SYSTEM,
   tryDecodeCommand,
 } from '../../src/index.js';
@@ -65,8 +65,8 @@ const other: fc.Arbitrary<Command> = fc
   )
   .map((operation) => ({ operation, limits: undefined, author: SYSTEM }));
 
-function newStore(collectEvents: boolean): Store {
-  const store = new Store(platform, { collectEvents, markedKeysMin: 2 });
+function newStore(collectEvents: boolean): StateMachine {
+  const store = new StateMachine(platform, { collectEvents, markedKeysMin: 2 });
   store.raiseClusterVersion(7);
   store.dates.record(NOW_MS / 1000, store);
   store.deduplicator.expire();

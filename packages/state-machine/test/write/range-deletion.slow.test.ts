@@ -17,7 +17,7 @@ import {
   txn,
 } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type Command, historyScan, type KeyRange, Store, type StoreEvent } from '../../src/index.js';
+import { type Command, historyScan, type KeyRange, StateMachine, type StoreEvent } from '../../src/index.js';
 import { comparable, showEvent } from '../../src/reference/model-format.js';
 
 /** Enough keys for a three-level tree with many leaves. */
@@ -109,8 +109,8 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 );
 
 /** Returns a store that holds every even-numbered key. Some of the keys have a lease. */
-function filled(markedKeysMin: number): Store {
-  const store = new Store(platform, { slabBytes: 4096, markedKeysMin, collectEvents: false });
+function filled(markedKeysMin: number): StateMachine {
+  const store = new StateMachine(platform, { slabBytes: 4096, markedKeysMin, collectEvents: false });
   for (const lease of LEASES) apply(store, { kind: 'lease-grant', lease, ttlSeconds: 9, timeMs: 0 });
   for (let number = 0; number < KEYS; number += 2) {
     apply(store, put(name((number * 7) % KEYS), 'old', { lease: number % 5 === 0 ? (LEASES[number % 3] ?? 0n) : 0n }));
@@ -118,7 +118,7 @@ function filled(markedKeysMin: number): Store {
   return store;
 }
 
-function history(store: Store, keys: KeyRange, from: number): string[] {
+function history(store: StateMachine, keys: KeyRange, from: number): string[] {
   const scan = historyScan(store, keys, from, store.revision);
   const events: StoreEvent[] = [];
   for (let slice = scan.next(500); slice !== undefined; slice = scan.next(500)) events.push(...slice);
@@ -126,13 +126,13 @@ function history(store: Store, keys: KeyRange, from: number): string[] {
 }
 
 class Run {
-  store: Store;
-  readonly plain: Store;
+  store: StateMachine;
+  readonly plain: StateMachine;
   /**
    * Pairs of read-only views. In each pair, `marked` shows the store that deletes ranges lazily, and `plain` the store
    * that deletes key by key.
    */
-  readonly views: { marked: ReturnType<Store['freeze']>; plain: ReturnType<Store['freeze']> }[] = [];
+  readonly views: { marked: ReturnType<StateMachine['freeze']>; plain: ReturnType<StateMachine['freeze']> }[] = [];
 
   constructor(content: Uint8Array) {
     this.store = load(content, 100_000, { slabBytes: 4096, markedKeysMin: 1, collectEvents: false });

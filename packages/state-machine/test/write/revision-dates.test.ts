@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
-import { StateCopy, StateReader, Store, StoreCodecError } from '../../src/index.js';
+import { StateCopy, StateMachine, StateReader, StoreCodecError } from '../../src/index.js';
 import { decodeDates, RevisionDates } from '../../src/write/revision-dates.js';
 
 /** Revision 2 has no date, 3 and 4 are of second 10, and 5 is of second 20. Seconds 8, 15 and 30 have no change. */
-function dated(clusterVersion = 6): Store {
-  const store = new Store(platform);
+function dated(clusterVersion = 6): StateMachine {
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(clusterVersion);
   for (const step of ['put', 8, 10, 'put', 'put', 15, 20, 'put', 30] as const) {
     if (step === 'put') apply(store, put('key', ''));
@@ -16,10 +16,10 @@ function dated(clusterVersion = 6): Store {
   return store;
 }
 
-const secondsOf = ({ dates }: Store): (number | undefined)[] =>
+const secondsOf = ({ dates }: StateMachine): (number | undefined)[] =>
   [2, 3, 4, 5].map((revision) => dates.dateOf(revision)).map((dateMs) => dateMs && dateMs / 1000);
 
-function bytesOf(store: Store): Buffer {
+function bytesOf(store: StateMachine): Buffer {
   const frozen = store.freeze();
   const chunks = frozen.chunks();
   const pieces: Uint8Array[] = [];
@@ -28,8 +28,8 @@ function bytesOf(store: Store): Buffer {
   return Buffer.concat(pieces);
 }
 
-function loaded(bytes: Uint8Array): Store {
-  const loader = Store.loader(platform);
+function loaded(bytes: Uint8Array): StateMachine {
+  const loader = StateMachine.loader(platform);
   for (const byte of bytes) loader.push(Uint8Array.of(byte));
   return loader.finish();
 }

@@ -4,19 +4,19 @@ import { test } from 'node:test';
 import { apply, platform, put, txn } from '@quorate/testkit/common/store';
 import { LeaseCheckCache } from '../../src/auth/lease-check-cache.js';
 import { everyOwningRange } from '../../src/auth/recipe-keys.js';
-import { type Operation, rangeOf, Store } from '../../src/index.js';
+import { type Operation, rangeOf, StateMachine } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 import { SortedKeys } from '../../src/keyspace/sorted-keys.js';
 
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-function isCutShort(store: Store, operations: Operation[], resultsMax = 10_000): boolean {
+function isCutShort(store: StateMachine, operations: Operation[], resultsMax = 10_000): boolean {
   return store.apply({ operation: txn([], operations), limits: undefined }, resultsMax).hasTooManyResults === true;
 }
 
 test('a command that exceeds the scan limit skips its remaining reads, but still applies its writes', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const read = rangeOf('a', 'b', { minModRevision: 1e9 });
   const puts = times(2_000, (at) => put(`a${at}`, ''));
   assert.equal(isCutShort(store, [...puts, ...times(600, () => read), put('last', '')]), true);
@@ -31,7 +31,7 @@ test('a command that exceeds the scan limit skips its remaining reads, but still
 });
 
 test("old key versions and long keys count towards a command's read limits", () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   for (let count = 0; count < 2_000; count++) apply(store, put('a', ''));
   assert.equal(
     isCutShort(
@@ -65,7 +65,7 @@ test('SortedKeys.except() skips excluded ranges without missing a key between th
 });
 
 test('a transaction fails if its comparisons scan too many keys', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(7);
   apply(
     store,

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type Command, type FrozenStore, historyScan, type KeyRange, Store } from '../../src/index.js';
+import { type Command, type FrozenStore, historyScan, type KeyRange, StateMachine } from '../../src/index.js';
 import { isInRange } from '../../src/keyspace/cursor.js';
 import { NODE_ITEMS_MAX } from '../../src/keyspace/tree.js';
 import { comparable, showEvent, showModelEvent } from '../../src/reference/model-format.js';
@@ -50,8 +50,8 @@ const FILLING: readonly Operation[] = [
 ];
 const FILLED_REVISION = 1 + KEYS / 100;
 
-function filled(): Store {
-  const store = new Store(platform, { ...OPTIONS, collectEvents: false });
+function filled(): StateMachine {
+  const store = new StateMachine(platform, { ...OPTIONS, collectEvents: false });
   for (const operation of FILLING) apply(store, operation);
   return store;
 }
@@ -101,7 +101,7 @@ const anyStep = fc.record({
 type Step = typeof anyStep extends fc.Arbitrary<infer Value> ? Value : never;
 
 class Run {
-  store: Store;
+  store: StateMachine;
   readonly model: StoreModel;
   readonly views: { readonly frozen: FrozenStore; readonly model: StoreModel }[] = [];
 
@@ -168,7 +168,7 @@ function overlap(one: KeyRange, other: KeyRange): KeyRange[] {
   return rangeEnd === '\0' || key < rangeEnd ? [{ key, rangeEnd }] : [];
 }
 
-function checkHistory(store: Store, model: StoreModel, keys: KeyRange, from: number): void {
+function checkHistory(store: StateMachine, model: StoreModel, keys: KeyRange, from: number): void {
   const events = historyScan(store, keys, from, store.revision).next(Number.POSITIVE_INFINITY) ?? [];
   assert.deepEqual(events.map(showEvent), model.history(keys, from, model.revision).map(showModelEvent));
 }
@@ -226,8 +226,8 @@ test('frozen views are unaffected by writes that follow a lease revocation', () 
  * Returns a store with the given number of leases. The keys are assigned to the leases round-robin, starting with
  * lease 1.
  */
-function interleaved(leases: number, markedKeysMin: number): Store {
-  const store = new Store(platform, { markedKeysMin, collectEvents: false });
+function interleaved(leases: number, markedKeysMin: number): StateMachine {
+  const store = new StateMachine(platform, { markedKeysMin, collectEvents: false });
   for (let lease = 1; lease <= leases; lease++) apply(store, grant(BigInt(lease)));
   for (let number = 0; number < KEYS; number++) {
     apply(store, put(name(number), 'old', { lease: BigInt(1 + (number % leases)) }));

@@ -13,7 +13,7 @@ import {
   hasTimestamp,
   type RequestId,
   type Response,
-  Store,
+  StateMachine,
   stampTime,
   withAuthor,
   withRequestId,
@@ -26,13 +26,13 @@ const NOW_MS = 1_800_000_000_000;
 const INCREMENT = put('count', '1', { update: { computation: 'increment', ttlMs: 0 } });
 const LOST = { kind: 'error', code: 'session-lost' };
 
-function date(store: Store, second: number): void {
+function date(store: StateMachine, second: number): void {
   store.dates.record(second, store);
   store.deduplicator.expire();
 }
 
-function newStore(): Store {
-  const store = new Store(platform, { markedKeysMin: 3 });
+function newStore(): StateMachine {
+  const store = new StateMachine(platform, { markedKeysMin: 3 });
   store.raiseClusterVersion(7);
   date(store, NOW_MS / 1000);
   return store;
@@ -42,16 +42,21 @@ function requestIdOf(fields: Partial<RequestId> = {}): RequestId {
   return { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7, ...fields };
 }
 
-function send(store: Store, operation: Command['operation'], fields?: Partial<RequestId>, user?: string): Response {
+function send(
+  store: StateMachine,
+  operation: Command['operation'],
+  fields?: Partial<RequestId>,
+  user?: string,
+): Response {
   const author = user === undefined ? undefined : { user, revision: store.auth.revision };
   return store.apply({ operation, limits: undefined, requestId: requestIdOf(fields), author }).response;
 }
 
-const countOf = (store: Store): string => text(store.get('count')?.value ?? bytes('0'));
-const copyOf = (store: Store): Store => load(serialise(store.freeze()), 37);
+const countOf = (store: StateMachine): string => text(store.get('count')?.value ?? bytes('0'));
+const copyOf = (store: StateMachine): StateMachine => load(serialise(store.freeze()), 37);
 const encoded = (response: Response): number[] => [...encodeResponse(platform, response)];
 
-function enableAuth(store: Store): void {
+function enableAuth(store: StateMachine): void {
   apply(store, { kind: 'auth', change: 'add-role', role: 'root' });
   for (const user of ['root', 'other']) {
     apply(store, { kind: 'auth', change: 'add-user', user, passwordHash: '' });
@@ -195,7 +200,7 @@ test('a delete with a request id succeeds when the store is full', () => {
 });
 
 test('cluster version 6 uses the snapshot format that release 0.6.0 can read', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(6);
   assert.deepEqual([serialise(store.freeze())[4], serialise(newStore().freeze())[4]], [7, 8]);
 });

@@ -4,7 +4,14 @@ import { test } from 'node:test';
 import { rounds } from '@quorate/testkit/common/rounds';
 import { del, load, platform, put, serialise, text, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type Command, costOf, decodeCommand, encodeCommand, type PutOperation, Store } from '../../src/index.js';
+import {
+  type Command,
+  costOf,
+  decodeCommand,
+  encodeCommand,
+  type PutOperation,
+  StateMachine,
+} from '../../src/index.js';
 import { comparable } from '../../src/reference/model-format.js';
 import { StoreModel } from '../../src/reference/store-model.js';
 import { precheckRateLimits } from '../../src/write/limit-check.js';
@@ -17,13 +24,13 @@ function take(slots: number, ttlMs = 1_000, prefix = LIMIT): PutOperation {
   return put(prefix, '', { lease: lastLease, update: { computation: undefined, ttlMs, slots } });
 }
 
-function newStore(): Store {
-  const store = new Store(platform, { markedKeysMin: 3 });
+function newStore(): StateMachine {
+  const store = new StateMachine(platform, { markedKeysMin: 3 });
   store.raiseClusterVersion(5);
   return store;
 }
 
-function check(store: Store, operation: PutOperation, timeMs = 0): number {
+function check(store: StateMachine, operation: PutOperation, timeMs = 0): number {
   const { response } = store.apply({ operation, limits: undefined, timeMs });
   assert.ok(response.kind === 'put' && response.value !== undefined);
   return Number(text(response.value));

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { rounds } from '@quorate/testkit/common/rounds';
 import { load, platform, put, serialise, text } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { type Command, costOf, decodeCommand, encodeCommand, type Response, Store } from '../../src/index.js';
+import { type Command, costOf, decodeCommand, encodeCommand, type Response, StateMachine } from '../../src/index.js';
 import { precheckRateLimits } from '../../src/write/limit-check.js';
 
 const KEY = 'quorate/limits/a/bucket';
@@ -16,8 +16,8 @@ function take(tokens: number, ttlMs: number, timeMs = 0): Command {
   return { operation, limits: undefined, timeMs };
 }
 
-function newStore(): Store {
-  const store = new Store(platform);
+function newStore(): StateMachine {
+  const store = new StateMachine(platform);
   store.raiseClusterVersion(7);
   return store;
 }

@@ -5,19 +5,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { del, load, platform, put, serialise, text, txn } from '@quorate/testkit/common/store';
-import { type Command, decodeCommand, encodeCommand, Store, StoreCodecError } from '../../src/index.js';
+import { type Command, decodeCommand, encodeCommand, StateMachine, StoreCodecError } from '../../src/index.js';
 
 function lasting(ttlMs: number, lease: bigint, timeMs: number): Command {
   const operation = put('a', 'x', { lease, update: { computation: undefined, ttlMs } });
   return { operation, limits: undefined, timeMs };
 }
 
-function expire(store: Store, timeMs: number): void {
+function expire(store: StateMachine, timeMs: number): void {
   store.apply({ operation: { kind: 'lease-expire', leases: store.leasesDue(timeMs, 9), timeMs }, limits: undefined });
 }
 
 test("a key's TTL is exact to the millisecond, survives a snapshot, and is renewed by a later put", () => {
-  let store = new Store(platform);
+  let store = new StateMachine(platform);
   store.raiseClusterVersion(3);
   store.apply(lasting(1_500, 5n, 100));
   store = load(serialise(store.freeze()));
@@ -31,7 +31,7 @@ test("a key's TTL is exact to the millisecond, survives a snapshot, and is renew
 });
 
 test("a lease created for a key's TTL is removed as soon as it has no keys left", () => {
-  const store = new Store(platform, { collectEvents: false, markedKeysMin: 2 });
+  const store = new StateMachine(platform, { collectEvents: false, markedKeysMin: 2 });
   const plain = encodeCommand(platform, { operation: put('a', 'y'), limits: undefined });
   for (const end of [
     (): unknown => store.apply({ operation: del('a'), limits: undefined }),
@@ -55,7 +55,7 @@ test("a lease created for a key's TTL is removed as soon as it has no keys left"
 });
 
 test('a rejected transaction neither grants nor renews a lease', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.apply(lasting(1_000, 5n, 0));
   const before = store.stateHash();
   const limits = { keyBytesMax: 9, valueBytesMax: 9, keysMax: 2 };
@@ -67,7 +67,7 @@ test('a rejected transaction neither grants nor renews a lease', () => {
 });
 
 test("an increment returns the new value and keeps the key's lease", () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   store.apply({ operation: { kind: 'lease-grant', lease: 3n, ttlSeconds: 9, timeMs: 0 }, limits: undefined });
   store.apply({ operation: put('a', '41', { lease: 3n }), limits: undefined });
   const add = put('a', '1', { update: { computation: 'increment', ttlMs: 0 } });
@@ -77,7 +77,7 @@ test("an increment returns the new value and keeps the key's lease", () => {
 });
 
 test('the value size limit applies to the combined results of all appends in a transaction', () => {
-  const store = new Store(platform);
+  const store = new StateMachine(platform);
   const add = { operation: put('a', 'x'.repeat(2 ** 20), { update: { computation: 'append', ttlMs: 0 } }) } as const;
   assert.equal(store.apply({ ...add, limits: undefined }).response.kind, 'put');
   const other = put('b', 'x'.repeat(2 ** 19), { update: { computation: 'append', ttlMs: 0 } });

@@ -12,7 +12,7 @@ import type {
   TxnOperation,
   WriteLimits,
 } from '@quorate/state-machine';
-import { type FrozenStore, putOf, rangeOf, Store, type StoreOptions } from '@quorate/state-machine';
+import { type FrozenStore, putOf, rangeOf, StateMachine, type StoreOptions } from '@quorate/state-machine';
 import { showKeyValue } from '@quorate/state-machine/reference/model-format';
 
 export const platform: Platform = {
@@ -57,7 +57,7 @@ export function txn(
   return { kind: 'txn', compares, success, failure };
 }
 
-export function apply(store: Store, operation: Command['operation'], limits?: WriteLimits): Response {
+export function apply(store: StateMachine, operation: Command['operation'], limits?: WriteLimits): Response {
   return store.apply({ operation, limits }).response;
 }
 
@@ -78,8 +78,8 @@ export function serialise(frozen: FrozenStore, chunkBytes = 1000): Uint8Array {
   return Uint8Array.from(Buffer.concat(parts));
 }
 
-export function load(stream: Uint8Array, chunkBytes = 1000, options: StoreOptions = {}): Store {
-  const loader = Store.loader(platform, options);
+export function load(stream: Uint8Array, chunkBytes = 1000, options: StoreOptions = {}): StateMachine {
+  const loader = StateMachine.loader(platform, options);
   for (let offset = 0; offset < stream.length; offset += chunkBytes) {
     // Overwrite each chunk after it is loaded, to check that the loader keeps no reference to its input.
     const chunk = stream.slice(offset, offset + chunkBytes);
@@ -89,14 +89,14 @@ export function load(stream: Uint8Array, chunkBytes = 1000, options: StoreOption
   return loader.finish();
 }
 
-export function hashOf(store: Store, revision?: number): number {
+export function hashOf(store: StateMachine, revision?: number): number {
   const hash = store.hash(revision);
   if (hash.kind === 'error') throw new Error(hash.code);
   return hash.hash;
 }
 
 /** Frees all compacted versions: calls store.sweep(), with at most `keysMax` keys per call, until no work is left. */
-export function sweepAll(store: Store, keysMax = 1000): void {
+export function sweepAll(store: StateMachine, keysMax = 1000): void {
   for (let slices = 0; store.sweep(keysMax); slices++) {
     if (slices > 100_000) throw new Error('the sweep does not come to an end');
   }

@@ -6,7 +6,7 @@ import type {
   Alarm,
   Command,
   ErrorResponse,
-  Store,
+  StateMachine,
   StoreHash,
   Response as StoreResponse,
   Watcher,
@@ -238,7 +238,7 @@ export interface DoorHeader {
 
 /** Read access to a member's store, without a round trip to other members. */
 export type StoreReader = Pick<
-  Store,
+  StateMachine,
   | 'revision'
   | 'compactRevision'
   | 'keyCount'
@@ -263,7 +263,7 @@ export type StoreReader = Pick<
 >;
 
 /** The store's interface for users and roles. */
-export type StoreRights = Pick<Store, 'auth' | 'refusalOf'>;
+export type StoreRights = Pick<StateMachine, 'auth' | 'refusalOf'>;
 
 /**
  * A point-in-time snapshot of a member's state as a byte stream, which restore() and inspectSnapshot() can read.

@@ -2,7 +2,7 @@
 
 import { DiskError, noTrace } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
-import { recover, StateMachine } from '@quorate/replica';
+import { ReplicatedState, recover } from '@quorate/replica';
 import { VERSIONS } from '@quorate/transport/wire';
 import { EntryRun, readIdentity, SEGMENT_BYTES_DEFAULT, WalError } from '@quorate/wal';
 import { ReadOnlyDisk } from './read-only-disk.js';
@@ -15,7 +15,7 @@ const READS_MAX = 20;
 type OnProgress = (bytesRead: number, bytesTotal: number) => void;
 
 export interface StoredState {
-  readonly state: StateMachine;
+  readonly state: ReplicatedState;
   readonly clusterId: number;
 }
 
@@ -71,7 +71,7 @@ export async function readBackupState(
   bytes: number,
   onPiece: () => void,
 ): Promise<StoredState & { readonly hasDigest: boolean }> {
-  const loader = StateMachine.loader(nodePlatform);
+  const loader = ReplicatedState.loader(nodePlatform);
   loader.expect(bytes);
   const reader = new BackupFileReader((block, checksum) => loader.push(block, checksum));
   for await (const piece of pieces) {
@@ -84,7 +84,7 @@ export async function readBackupState(
 }
 
 /** A newer release may have logged commands that this one would skip, and so show wrong data. */
-function supported(state: StateMachine): StateMachine {
+function supported(state: ReplicatedState): ReplicatedState {
   const { clusterVersion } = state.store;
   if (clusterVersion <= VERSIONS.highest) return state;
   const versions = `its cluster version is ${clusterVersion}, and this program knows ${VERSIONS.highest} at most`;

@@ -23,11 +23,11 @@ import {
   BOOTSTRAP_LIST_FILE,
   encodeHead,
   FrozenState,
+  type ReplicatedState,
   RestoredDirectory,
   restoredInstance,
   restoredPosition,
   SNAPSHOT_SLICE_BYTES,
-  type StateMachine,
 } from '@quorate/replica';
 import { PROVISIONAL_KEY_BYTES, REVISION_MAX, StateCopy, StateSummary } from '@quorate/state-machine';
 import {
@@ -152,7 +152,7 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
 export async function restoreState(
   options: Omit<RestoreOptions, 'source' | 'bumpRevision' | 'requireDigest'>,
   ids: SnapshotHeader['ids'],
-  { position, memberList, store }: Pick<StateMachine, 'position' | 'memberList' | 'store'>,
+  { position, memberList, store }: Pick<ReplicatedState, 'position' | 'memberList' | 'store'>,
   progress: (bytes: number) => void,
 ): Promise<Pick<RestoreResult, 'clusterId' | 'memberId'>> {
   const plan = planRestore({ ...options, source: [] });

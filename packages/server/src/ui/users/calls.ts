@@ -2,7 +2,7 @@
  * The calls about users and roles. As in etcd's API, a caller without the root role sees only itself and its own roles.
  */
 import type { Check } from '@quorate/api/arguments';
-import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/state-machine';
+import { type User as Account, type AuthState, ROOT, type StateMachine } from '@quorate/state-machine';
 import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
@@ -83,7 +83,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
       if (key === '' && !isPrefix && action !== 'administer') throw invalid('key must not be empty');
       // Read the cluster version from the member's store, which rights() returns, because the status of a member
       // without Raft has none.
-      const { auth, clusterVersion } = context.door.rights() as Store;
+      const { auth, clusterVersion } = context.door.rights() as StateMachine;
       return verdictOf(auth, clusterVersion, accountOf(user, context), accessRequestOf(action, key, isPrefix));
     },
   ),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, RangeRequest, RangeResponse, SERVICES, TxnRequest, TxnResponse } from '@quorate/proto';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import { assertEtcdError, base64, bytes, call, postJson, runEtcd, text } from '@quorate/testkit/servers/server';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -97,7 +97,7 @@ test('a large range is returned in full over gRPC and JSON, without blocking oth
   const nothing = { key: base64('k'), range_end: base64('l'), min_create_revision: 1e6 };
   const { body } = await postJson(server, '/v3/kv/range', nothing);
   assert.deepEqual([body.kvs, body.count], [undefined, String(KEYS)]);
-  assert.equal((server.member.door.store() as Store).viewCount, 0);
+  assert.equal((server.member.door.store() as StateMachine).viewCount, 0);
 });
 
 test('binary keys of any length are preserved in both small and large range responses', async (t) => {

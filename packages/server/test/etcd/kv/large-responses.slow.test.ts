@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
 import type { MemberDoor } from '@quorate/member';
 import { SERVICES } from '@quorate/proto';
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 import {
   type AnyJson,
   base64,
@@ -93,7 +93,7 @@ test('stalled JSON clients time out without delaying other clients', async (t) =
 test('the connection is closed when a partly sent JSON range response times out', async (t) => {
   const server = await runEtcd(t);
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
-  const store = server.member.door.store() as Store;
+  const store = server.member.door.store() as StateMachine;
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const frozen = t.mock.method(store.readers, 'open').mock;
   const socket = await askWithoutReading(server, '/v3/kv/range', all, 'Grpc-Timeout: 1S\r\n');
@@ -138,7 +138,7 @@ test('a client that stops reading a JSON response is disconnected when other cli
 /** Wraps the member so that every range returns this key-value pair. */
 const finding = (door: MemberDoor, keyValue: object): MemberDoor => {
   const response = { kind: 'range', revision: 1, keyValues: [keyValue], more: false, count: 1 };
-  const store = { range: () => response, alarms: () => [] } as unknown as Store;
+  const store = { range: () => response, alarms: () => [] } as unknown as StateMachine;
   return doorWith(door, { store: () => store });
 };
 /** Wraps the member so that its responses cannot be encoded. */

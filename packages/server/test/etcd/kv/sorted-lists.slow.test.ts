@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { slicedWork } from '@quorate/member/internal';
-import { rangeOf, type Store } from '@quorate/state-machine';
+import { rangeOf, type StateMachine } from '@quorate/state-machine';
 import { SortMemoryLimiter } from '../../../src/etcd/common/sorted-lists.js';
 
 const MILLION = 1_000_000;
 
 /** A fake store that reports `count` keys for every range. */
-const storeWith = (count: number): Store => ({ range: () => ({ kind: 'range', count }) }) as unknown as Store;
+const storeWith = (count: number): StateMachine =>
+  ({ range: () => ({ kind: 'range', count }) }) as unknown as StateMachine;
 
 async function slicesDone(): Promise<void> {
   while (!slicedWork.isIdle) await nextTurn();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
-import { postponedRangeResponse, rangeOf, type Store } from '@quorate/state-machine';
+import { postponedRangeResponse, rangeOf, type StateMachine } from '@quorate/state-machine';
 import { runEtcd, text } from '@quorate/testkit/servers/server';
 import { PendingListResponse } from '../../../src/etcd/kv/list.js';
 import { GrpcListSender } from '../../../src/etcd/transport/grpc-list.js';
@@ -12,7 +12,7 @@ test("consecutive range requests do not overwrite each other's responses", async
   const { member } = await runEtcd(t);
   await member.kv.put('a', 'first');
   await member.kv.put('b', 'other');
-  const store = member.door.store() as Store;
+  const store = member.door.store() as StateMachine;
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: store.revision };
   const answers: Record<string, string[]> = {};
   const list = (key: string, ended: () => void): void => {

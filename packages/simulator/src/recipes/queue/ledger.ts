@@ -11,7 +11,7 @@
  *                   [J7]
  */
 import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
-import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/state-machine';
+import type { KeyValue, StateMachine, StoreEvent } from '@quorate/state-machine';
 import { require } from '../../checks/violation.js';
 import { entriesOf } from '../check-helpers.js';
 
@@ -95,7 +95,7 @@ export class JobLedger {
   }
 
   /** Checks the final state, in which every job has ended. */
-  verify(state: StoreState): void {
+  verify(state: StateMachine): void {
     for (const { name } of entriesOf(state, KEYS.prefix)) {
       const mayStay = /^(done|failed|\.queue\/(workers|remembered|permits|results|clearing))\//.test(name);
       require(mayStay, 'job stuck', () => `key ${name} still exists after its job finished`);

@@ -2,7 +2,7 @@
  * Async programs that use the cluster alongside the simulator's own clients. The simulation must yield between events
  * so that their promise callbacks can run: see runInSteps().
  */
-import type { Store } from '@quorate/state-machine';
+import type { StateMachine } from '@quorate/state-machine';
 
 export interface AsyncWorkload {
   /**
@@ -18,5 +18,5 @@ export interface AsyncWorkload {
   /** Describes the programs that are still running, or returns undefined if all have ended. */
   pendingReason(): string | undefined;
   /** Verifies the programs' observations against the cluster's final state. */
-  verify(store: Store): void;
+  verify(store: StateMachine): void;
 }

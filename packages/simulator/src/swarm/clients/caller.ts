@@ -22,7 +22,7 @@ import {
   type RetryContext,
 } from '@quorate/api/internal';
 import type { Failure, Result } from '@quorate/replica';
-import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/state-machine';
+import { type Command, encodeCommand, type Response, ROOT, type StateMachine } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
 import { comparable } from '@quorate/state-machine/reference/model-format';
 import { type AppliedOnceChecker, withoutFinalFlag } from '../../checks/applied-once.js';
@@ -281,7 +281,7 @@ function etcdError(name: EtcdErrorName): CallFailure {
 }
 
 /** Returns the gRPC status for a member's result, or undefined if the result is the write's regular response. */
-function failureOf(result: Result<Response>, store: Store): CallFailure | undefined {
+function failureOf(result: Result<Response>, store: StateMachine): CallFailure | undefined {
   if (!result.ok) {
     if (result.outcome === 'unknown') {
       return etcdError(result.code === 'timeout' ? 'Timeout' : 'TimeoutDueToLeaderFail');

@@ -12,9 +12,9 @@ import {
   type Driver,
   type DriverIo,
   peerChecks,
+  type ReplicatedState,
   restoredState,
   runBoot,
-  type StateMachine,
   wireDriver,
   writeRestoredDirectory,
 } from '@quorate/replica';
@@ -99,7 +99,7 @@ export class OperatedCluster {
   }
 
   /** Writes `saved` into the data directories of a new cluster, as a restore does, and starts its members. */
-  static found(site: Site, origin: ClusterOrigin, size: number, saved: StateMachine): OperatedCluster {
+  static found(site: Site, origin: ClusterOrigin, size: number, saved: ReplicatedState): OperatedCluster {
     const { schedule, random } = site;
     const options = { schedule: schedule.after, random: random.stream('disks'), latencyMs: () => 1 };
     const disks = Array.from({ length: size }, () => new MemoryDisk(options));

@@ -1,7 +1,7 @@
 /**
  * The model of one cluster's past: its keys after each revision, and the span of time in which each revision was made.
  */
-import { rangeOf, type Store } from '@quorate/state-machine';
+import { rangeOf, type StateMachine } from '@quorate/state-machine';
 import { require } from '../../../src/checks/violation.js';
 
 export interface ModelState {
@@ -17,13 +17,13 @@ function textOf(value: Uint8Array): string {
   return Buffer.from(value).toString();
 }
 
-function keyValuesAt(store: Store, revision: number): { key: string; value: string; modRevision: number }[] {
+function keyValuesAt(store: StateMachine, revision: number): { key: string; value: string; modRevision: number }[] {
   const response = store.range({ ...rangeOf('\0', '\0'), revision });
   require(response.kind === 'range', 'simulator', () => `revision ${revision} cannot be read`);
   return response.keyValues.map(({ key, value, modRevision }) => ({ key, value: textOf(value), modRevision }));
 }
 
-export function contentOf(store: Store): string {
+export function contentOf(store: StateMachine): string {
   return keyValuesAt(store, 0)
     .map(({ key, value }) => `${key}=${value}`)
     .join(' ');
@@ -46,7 +46,7 @@ export class Model {
   }
 
   /** Takes the order of the writes from a member, because a client that has lost its response does not know it. */
-  follow(store: Store, dateMs: number): void {
+  follow(store: StateMachine, dateMs: number): void {
     for (let revision = this.latest.revision + 1; revision <= store.revision; revision += 1) {
       const written = keyValuesAt(store, revision).find(({ modRevision }) => modRevision === revision);
       require(written !== undefined, 'simulator', () => `revision ${revision} is no put`);

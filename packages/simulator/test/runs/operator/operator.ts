@@ -9,7 +9,7 @@ import {
   type RestoreTarget,
 } from '@quorate/backup';
 import { nodePlatform } from '@quorate/io/node';
-import { StateMachine } from '@quorate/replica';
+import { ReplicatedState } from '@quorate/replica';
 import type { Stream } from '../../../src/world/random.js';
 import { OperatedCluster, type Site } from './cluster.js';
 import { RestoreJudge } from './judge.js';
@@ -36,7 +36,7 @@ export class Operator {
     this.#random = site.random.stream('operator');
     this.judge = new RestoreJudge(site, this.clusters);
     const keys = this.#random.chance(0.5) ? [this.#newKey()] : [];
-    this.#found(new StateMachine(nodePlatform), keys, undefined);
+    this.#found(new ReplicatedState(nodePlatform), keys, undefined);
   }
 
   get isMounted(): boolean {
@@ -115,10 +115,14 @@ export class Operator {
     await prepareForNewCluster(rebuilt, this.#site.dateMs);
     const { store, position } = rebuilt.state;
     const keys = this.#random.chance(0.1) ? [] : this.judge.keys.toReversed();
-    this.#found(new StateMachine(nodePlatform, store, memberListWithParentTimeline(rebuilt), position), keys, source);
+    this.#found(
+      new ReplicatedState(nodePlatform, store, memberListWithParentTimeline(rebuilt), position),
+      keys,
+      source,
+    );
   }
 
-  #found(state: StateMachine, keys: readonly BackupKey[], source: OperatedCluster | undefined): void {
+  #found(state: ReplicatedState, keys: readonly BackupKey[], source: OperatedCluster | undefined): void {
     const { dateMs } = this.#site;
     const { store } = state;
     const model = new Model([

@@ -10,7 +10,7 @@
  */
 
 import type { Entry, MemberId } from '@quorate/raft';
-import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/replica';
+import { containsCommand, decodeVersionEntry, type ReplicatedState } from '@quorate/replica';
 import {
   type AuthOperation,
   type Command,
@@ -134,7 +134,7 @@ export class AuthModel {
   }
 
   /** Checks that a member's store revision and auth revision match the model's at the same log index. */
-  position(id: MemberId, { position, store }: StateMachine): void {
+  position(id: MemberId, { position, store }: ReplicatedState): void {
     const mark = this.#marks[position.index];
     const isSame =
       mark === undefined || (mark.revision === store.revision && mark.authRevision === store.auth.revision);
@@ -146,7 +146,7 @@ export class AuthModel {
   }
 
   /** Checks that a member has applied the whole log and holds the same keys as the model. */
-  state(name: string, { position, store }: StateMachine): void {
+  state(name: string, { position, store }: ReplicatedState): void {
     require(position.index === this.#index, RIGHTS, () => `${name} is not at the end of the log`);
     const everything = rangeOf('\0', '\0');
     const found = comparable(store.range(everything));

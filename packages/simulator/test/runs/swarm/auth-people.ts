@@ -12,7 +12,7 @@ import {
   type Permission,
   putOf,
   ROOT,
-  type Store,
+  type StateMachine,
   SYSTEM,
 } from '@quorate/state-machine';
 import type { SimulatedMember } from '../../../src/world/member.js';
@@ -65,7 +65,7 @@ abstract class Person {
   }
 
   /** Returns the next command, or undefined to send nothing for now. */
-  protected abstract next(store: Store): Command | undefined;
+  protected abstract next(store: StateMachine): Command | undefined;
   /** Called with the outcome of the command from next(). */
   protected answered(_isDone: boolean): void {}
 
@@ -113,7 +113,7 @@ export class Administrator extends Person {
     return this.#step >= FIRST_CHANGES.length;
   }
 
-  protected next(store: Store): Command {
+  protected next(store: StateMachine): Command {
     const change = FIRST_CHANGES[this.#step] ?? this.#draw();
     const isOfRoot = this.isReady && this.random.chance(ROOT_CHANCE);
     const author = isOfRoot ? { user: ROOT, revision: store.auth.revision } : SYSTEM;
@@ -164,7 +164,7 @@ export class AuthWriter extends Person {
     this.#number = number;
   }
 
-  protected next(store: Store): Command | undefined {
+  protected next(store: StateMachine): Command | undefined {
     const named: NamedAuthor = { user: this.random.pick(USERS), revision: store.auth.revision };
     const author = this.random.chance(ANONYMOUS_CHANCE) ? undefined : named;
     const operation = this.#draw();
@@ -185,7 +185,7 @@ export class AuthWriter extends Person {
   }
 }
 
-function refuses(store: Store, author: Author | undefined, operation: Operation): boolean {
+function refuses(store: StateMachine, author: Author | undefined, operation: Operation): boolean {
   return store.refusalOf(author, operation) !== undefined;
 }
 

@@ -21,8 +21,8 @@ import {
   initialMemberRecord,
   type ProbeResult,
   RESTORED_PREFIX,
+  ReplicatedState,
   restoredState,
-  StateMachine,
   writeRestoredDirectory,
 } from '@quorate/replica';
 import { MemoryNetwork } from '@quorate/transport/virtual';
@@ -220,7 +220,12 @@ class IdentityRun implements Deployment {
     const memberId = ids.members.find(({ name }) => name === pod.name)?.id ?? 0;
     const instance = `${RESTORED_PREFIX}${(2 ** 28 + this.#choices.integer(2 ** 31)).toString(16)}`;
     const identity = { clusterId: ids.clusterId, memberId, name: pod.name, instance };
-    const state = restoredState(nodePlatform, new StateMachine(nodePlatform), ids.members.map(initialMemberRecord), 0);
+    const state = restoredState(
+      nodePlatform,
+      new ReplicatedState(nodePlatform),
+      ids.members.map(initialMemberRecord),
+      0,
+    );
     writeRestoredDirectory(
       { disk: pod.disk, platform: nodePlatform },
       identity,

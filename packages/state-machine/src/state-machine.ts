@@ -89,7 +89,7 @@ import { KeyspaceWriter, NO_EVENTS, refusal, refused } from './write/writer.js';
  */
 export const REVISION_MAX: number = 2 ** 52;
 
-export class Store extends LeaseQueries {
+export class StateMachine extends LeaseQueries {
   readonly #platform: Platform;
   /**
    * Only history-scan.ts, the count of work (cost.ts), the leader's background tasks and tests read this field from
@@ -124,7 +124,7 @@ export class Store extends LeaseQueries {
   /** A large deletion with at least this many watched keys creates no events: see Applied.deferred. */
   deferredKeysMin: number = Number.POSITIVE_INFINITY;
 
-  /** Creates an empty store. Only Store.loader() passes `loaded`, the state from a snapshot. */
+  /** Creates an empty store. Only StateMachine.loader() passes `loaded`, the state from a snapshot. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
     const keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     const state = loaded ?? EMPTY_STATE;
@@ -163,9 +163,9 @@ export class Store extends LeaseQueries {
    * Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in
    * pieces of any size.
    */
-  static loader(platform: Platform, options: StoreOptions = {}): StoreLoader<Store> {
+  static loader(platform: Platform, options: StoreOptions = {}): StoreLoader<StateMachine> {
     const slabBytes = options.slabBytes ?? SLAB_BYTES_DEFAULT;
-    return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
+    return new StoreLoader(platform, slabBytes, (loaded) => new StateMachine(platform, options, loaded));
   }
 
   /** Releases the memory that StoreLoader.preallocate() reserved and that no write has used. */

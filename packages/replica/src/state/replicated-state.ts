@@ -19,7 +19,7 @@ import {
 import {
   type ApplyResult,
   type FrozenStore,
-  Store,
+  StateMachine,
   type StoreLoader,
   type StoreOptions,
   tryDecodeCommand,
@@ -48,9 +48,9 @@ const NO_COMMAND: AppliedCommand = {
   events: NO_EVENTS,
 };
 
-export class StateMachine {
+export class ReplicatedState {
   readonly #platform: Platform;
-  readonly store: Store;
+  readonly store: StateMachine;
   readonly memberList: MemberList;
   // The position of the last applied entry. Separate fields avoid allocating a `position` object for every entry.
   #index: number;
@@ -66,7 +66,7 @@ export class StateMachine {
 
   constructor(
     platform: Platform,
-    store: Store = new Store(platform, STORE_OPTIONS),
+    store: StateMachine = new StateMachine(platform, STORE_OPTIONS),
     memberList: MemberList = new MemberList(),
     position: SnapshotMetadata = { index: 0, term: 0, config: EMPTY_CONFIG },
   ) {
@@ -101,7 +101,7 @@ export class StateMachine {
   }
 
   /**
-   * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of Store.apply().
+   * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of StateMachine.apply().
    *
    * Returns undefined if the entry is not a store command (common/log-entries.ts).
    */
@@ -315,12 +315,12 @@ export class FrozenState {
  */
 export class StateMachineLoader {
   readonly #platform: Platform;
-  readonly #store: StoreLoader<Store>;
+  readonly #store: StoreLoader<StateMachine>;
   readonly #stream: StateStream;
 
   constructor(platform: Platform) {
     this.#platform = platform;
-    this.#store = Store.loader(platform, STORE_OPTIONS);
+    this.#store = StateMachine.loader(platform, STORE_OPTIONS);
     this.#stream = new StateStream(this.#store);
   }
 
@@ -344,8 +344,8 @@ export class StateMachineLoader {
     return this.#store.prepare();
   }
 
-  finish(position: SnapshotMetadata): StateMachine {
+  finish(position: SnapshotMetadata): ReplicatedState {
     const memberList = this.#stream.finish();
-    return new StateMachine(this.#platform, this.#store.finish(), memberList, position);
+    return new ReplicatedState(this.#platform, this.#store.finish(), memberList, position);
   }
 }
