@@ -13,7 +13,7 @@ const SITE = 'tools/site';
 const LINTERS = 'tools/linters';
 const BIOME = `${LINTERS}/node_modules/@biomejs/biome/bin/biome`;
 /** The projects whose declarations the package has. They refer to all its other code. */
-const SHIPPED = ['cli', 'integrations', 'library'].map((name) => `packages/${name}/src`);
+const SHIPPED = ['adapters', 'cli', 'library'].map((name) => `packages/${name}/src`);
 
 async function buildPrograms() {
   await install('bundler');
