@@ -3,10 +3,11 @@ import type { CallOptions } from '../../arguments/call-options.js';
 import { prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
+import { isTooLarge, mayNeedSmallerPages } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type FieldTypes, fieldsOf, parseRecord, truncateText } from '../../common/records.js';
-import type { KeyValue } from '../../store/backend.js';
-import type { BasicStore } from '../../store/basic-store.js';
+import type { KeyValue, OperationResult } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { firstKeyValueOf } from '../results.js';
 import {
@@ -143,17 +144,63 @@ export async function jobOf<Type>(
   call: CallOptions,
   parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
 ): Promise<QueuedJob<Type> | undefined> {
-  const kinds = ['jobs', 'failed', RESULTS, 'claims', 'delays'] as const;
-  const { results } = await store
-    .txn()
-    .do(
-      ...kinds.map((kind) => op.get(keys.of(kind, id))),
-      op.get(keys.marker('alone', id)),
-      op.get(keys.marker('postponed', id)),
-    )
-    .commit(call);
-  const [queued, failed, done, claim, delay, alone, postponed] = results.map(firstKeyValueOf);
+  return (await readJobs<Type>(store, keys, [id], undefined, call, parse))[0];
+}
 
+/** The keys that describe a job. */
+const JOB_KEYS = ['jobs', 'failed', RESULTS, 'claims', 'delays', 'alone', 'postponed'] as const;
+type JobKey = (typeof JOB_KEYS)[number];
+/** The keys that tell whether a job is in a state, and describe it if so. */
+const KEYS_BY_STATE: Readonly<Record<JobState, readonly JobKey[]>> = {
+  running: ['jobs', 'claims', 'alone', 'postponed'],
+  waiting: ['jobs', 'claims', 'delays', 'alone', 'postponed'],
+  delayed: ['jobs', 'claims', 'delays', 'alone', 'postponed'],
+  failed: ['jobs', 'failed', 'alone'],
+  done: ['jobs', 'failed', RESULTS, 'alone'],
+};
+
+/** Reads jobs with one request, if the server's limits allow it. Leaves out those that are not in `state`. */
+export async function readJobs<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  ids: readonly string[],
+  state: JobState | undefined,
+  call: CallOptions,
+  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
+): Promise<QueuedJob<Type>[]> {
+  const kinds = state === undefined ? JOB_KEYS : KEYS_BY_STATE[state];
+  const nameOf = (kind: JobKey, id: string): string =>
+    kind === 'alone' || kind === 'postponed' ? keys.marker(kind, id) : keys.of(kind, id);
+  const success = ids.flatMap((id) => kinds.map((kind) => op.get(nameOf(kind, id))));
+
+  let results: readonly OperationResult[];
+  try {
+    ({ results } = await BasicStore.backendOf(store).txn({ success }, call));
+  } catch (error) {
+    if (ids.length === 1 || !(isTooLarge(error) || mayNeedSmallerPages(error))) throw error;
+    const read = (some: readonly string[]): Promise<QueuedJob<Type>[]> =>
+      readJobs(store, keys, some, state, call, parse);
+    return [...(await read(ids.slice(0, ids.length >> 1))), ...(await read(ids.slice(ids.length >> 1)))];
+  }
+
+  const jobs = ids.map((id, at) => {
+    const found = (kind: JobKey): KeyValue | undefined =>
+      kinds.includes(kind) ? firstKeyValueOf(results[at * kinds.length + kinds.indexOf(kind)]) : undefined;
+    return describeJob<Type>(store, keys, id, JOB_KEYS.map(found), call, parse);
+  });
+  return (await Promise.all(jobs)).filter(
+    (job): job is QueuedJob<Type> => job !== undefined && job.state === (state ?? job.state),
+  );
+}
+
+async function describeJob<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  [queued, failed, done, claim, delay, alone, postponed]: readonly (KeyValue | undefined)[],
+  call: CallOptions,
+  parse: (bytes: Uint8Array) => StoredJob | undefined,
+): Promise<QueuedJob<Type> | undefined> {
   const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
   if (job === undefined || job.repeat !== undefined) return undefined;

@@ -7,15 +7,15 @@ import { textOf } from '../../arguments/values.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { endedIdsOf, frontsOf, type GroupFront, membersOf, queuedIdsOfGroup } from './group-jobs.js';
-import { type JobState, jobOf, KEY_KIND_BY_STATE, type QueuedJob } from './inspection.js';
+import { type JobState, KEY_KIND_BY_STATE, type QueuedJob, readJobs } from './inspection.js';
 import { type QueueKeys, REPEAT_IDS } from './keys.js';
 import { WAITS_FOR_PARTS } from './parts.js';
 import { QueueReader } from './reader.js';
 import { WaitingFront } from './waiting-front.js';
 import { allWaitingOf } from './waiting-order.js';
 
-/** Number of jobs that a listing reads at a time. */
-const READ_AHEAD = 16;
+/** Number of jobs that a listing reads with one request. Each takes up to five of etcd's 128 operations. */
+const READ_AHEAD = 25;
 /** Number of jobs that are read for the first front, and the factor by which each further front is longer. */
 const FRONT_JOBS = 256;
 const FRONT_GROWTH = 8;
@@ -47,9 +47,8 @@ export async function* jobsOf<Type>(
 
     for await (const ids of idListsOf(readFront)) {
       for (let from = 0; from < ids.length; from += READ_AHEAD) {
-        const page = ids.slice(from, from + READ_AHEAD).map((id) => jobOf<Type>(store, keys, id, call));
-        for (const job of await Promise.all(page)) {
-          if (job?.state === state && (group === undefined || job.group === group)) yield job;
+        for (const job of await readJobs<Type>(store, keys, ids.slice(from, from + READ_AHEAD), state, call)) {
+          if (group === undefined || job.group === group) yield job;
         }
       }
     }

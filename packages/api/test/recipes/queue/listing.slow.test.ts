@@ -91,3 +91,11 @@ test('a listing that goes past its first page has each job once, and none that w
     await queue.remove(id);
   }
 });
+
+test('a whole listing reads many jobs with one request', async (t) => {
+  await using store = testStore();
+  await store.queue('q').addMany(Array.from({ length: 500 }, (_, value) => ({ value })));
+  const { mock } = t.mock.method(Store.backendOf(store), 'txn');
+  assert.equal((await Readable.from(store.queue('q').jobs({ state: 'waiting' })).toArray()).length, 500);
+  assert.ok(mock.callCount() <= 25, `${mock.callCount()} requests`);
+});
