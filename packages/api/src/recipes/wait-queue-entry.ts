@@ -11,8 +11,8 @@ import { type LinkedSignal, linkSignals } from '../common/signals.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
+import { TxnBatcher } from '../store/txn-batcher.js';
 import { OWN_FENCE } from '../store/writes.js';
-import { writeOfEntry } from './entry-writes.js';
 import { isHistoryGap, retryUntilAborted } from './retry.js';
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
@@ -43,6 +43,17 @@ const RELEASED_ERROR = new StoreError('lock-lost', 'rejected', 'the lock was rel
  */
 const WATCH_DELAY_MS = 1_000;
 const NO_LIMIT = {};
+
+/** Joins and releases stay apart, because a full store refuses only the joins. */
+type Batchers = Readonly<Record<'joins' | 'releases', TxnBatcher>>;
+const BATCHERS = new WeakMap<BasicStore, Batchers>();
+
+export function batchersOf(store: BasicStore): Batchers {
+  const create = (): TxnBatcher => new TxnBatcher(BasicStore.backendOf(store), store.draining);
+  const batchers = BATCHERS.get(store) ?? { joins: create(), releases: create() };
+  BATCHERS.set(store, batchers);
+  return batchers;
+}
 
 export interface WaitingKey extends Pick<Hold, 'name' | 'key' | 'revision'> {
   readonly keyBytes: Uint8Array;
@@ -192,7 +203,7 @@ export class WaitQueueEntry {
       const deletion = [{ requestDeleteRange: { key: this.#keyBytes } }];
       const success = isExposed ? [{ requestRange: { key: this.#keyBytes } }] : deletion;
       const { succeeded, results } = await lease.unlessLost(
-        writeOfEntry(store, 'release', this.key, { compare, success }, NO_LIMIT),
+        batchersOf(store).releases.txn(this.key, { compare, success }, NO_LIMIT),
       );
       // The application may have taken the key off its lease, as kv.expire() does. The revocation would then miss it.
       if (results[0]?.kind === 'range' && results[0].keyValues[0]?.lease !== lease.granted.id) {

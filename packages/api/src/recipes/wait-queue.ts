@@ -24,10 +24,9 @@ import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { startDeadline } from './deadline.js';
-import { writeOfEntry } from './entry-writes.js';
 import { withLoadShedding } from './load-shedding.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from './retry.js';
-import { discardLease, type Hold, WaitQueueEntry, waitForDeletion } from './wait-queue-entry.js';
+import { batchersOf, discardLease, type Hold, WaitQueueEntry, waitForDeletion } from './wait-queue-entry.js';
 
 export type { Hold };
 
@@ -236,7 +235,7 @@ async function writeEntry(
     // Closing the store ends a request anyway, so only another signal is worth a listener.
     const call = signal === store.closing ? {} : { signal };
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
-    const request = writeOfEntry(store, 'join', name, { compare: [when.absent(keyBytes)], success }, call);
+    const request = batchersOf(store).joins.txn(name, { compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} already exists`);
 

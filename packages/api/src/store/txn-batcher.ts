@@ -1,44 +1,37 @@
-/** Sends the writes that join and leave wait queues. Concurrent ones for different names share a transaction. */
+/** Sends small concurrent transactions of one kind as one, in which each keeps its own conditions and results. */
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import { mayBatch, WriteBatcher } from '../common/write-batcher.js';
-import type { TxnResult } from '../store/backend.js';
-import { BasicStore } from '../store/basic-store.js';
-import { isInTransactionScope, runOutsideTransactionScope } from '../store/transaction-scope.js';
+import type { Backend, TxnResult } from './backend.js';
+import { isInTransactionScope, runOutsideTransactionScope } from './transaction-scope.js';
 
-const BATCH_WRITES_MAX = 32;
+const BATCH_TXNS_MAX = 32;
 
 type Request = MessageInit<TxnRequest>;
-type Batcher = WriteBatcher<Request, TxnResult>;
 
-/** Joins and releases stay apart, because a full store refuses only the joins. */
-const BATCHERS = { join: new WeakMap<BasicStore, Batcher>(), release: new WeakMap<BasicStore, Batcher>() };
+export class TxnBatcher {
+  readonly #backend: Backend;
+  readonly #batcher: WriteBatcher<Request, TxnResult>;
 
-/** Two entries of one name never share a transaction, because their revisions give their order. */
-export function writeOfEntry(
-  store: BasicStore,
-  kind: 'join' | 'release',
-  name: string,
-  request: Request,
-  call: CallOptions,
-): Promise<TxnResult> {
-  if (!mayBatch(call) || isInTransactionScope()) {
-    BATCHERS[kind].get(store)?.flush();
-    return BasicStore.backendOf(store).txn(request, call);
+  /** No transaction waits once `draining` is aborted. */
+  constructor(backend: Backend, draining: AbortSignal) {
+    this.#backend = backend;
+    this.#batcher = new WriteBatcher((requests) => this.#send(requests), BATCH_TXNS_MAX, draining);
   }
-  let batcher = BATCHERS[kind].get(store);
-  if (batcher === undefined) {
-    batcher = new WriteBatcher((requests) => send(store, requests), BATCH_WRITES_MAX, store.draining);
-    BATCHERS[kind].set(store, batcher);
+
+  /** Transactions with the same `subject` get different revisions. */
+  txn(subject: string, request: Request, call: CallOptions): Promise<TxnResult> {
+    if (mayBatch(call) && !isInTransactionScope()) return this.#batcher.add(request, subject);
+    this.#batcher.flush();
+    return this.#backend.txn(request, call);
   }
-  return batcher.add(request, name);
-}
 
-async function send(store: BasicStore, requests: readonly Request[]): Promise<readonly TxnResult[]> {
-  const txn = (request: Request): Promise<TxnResult> =>
-    runOutsideTransactionScope(() => BasicStore.backendOf(store).txn(request, {}));
-  if (requests.length === 1) return [await txn(requests[0] as Request)];
+  async #send(requests: readonly Request[]): Promise<readonly TxnResult[]> {
+    const txn = (request: Request): Promise<TxnResult> =>
+      runOutsideTransactionScope(() => this.#backend.txn(request, {}));
+    if (requests.length === 1) return [await txn(requests[0] as Request)];
 
-  const { revision, results } = await txn({ success: requests.map((requestTxn) => ({ requestTxn })) });
-  return results.map((result) => ({ revision, ...(result as Omit<TxnResult, 'revision'>) }));
+    const { revision, results } = await txn({ success: requests.map((requestTxn) => ({ requestTxn })) });
+    return results.map((result) => ({ revision, ...(result as Omit<TxnResult, 'revision'>) }));
+  }
 }

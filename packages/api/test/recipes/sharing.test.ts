@@ -147,3 +147,19 @@ test('a lock that cannot be written does not fail the locks that began with it',
   await store.leases.revoke(lease as bigint);
   await Promise.all(times(3, (at) => store.lock(`name-${at}`, () => {})));
 });
+
+test('concurrent calls of expire() share their second write, and each key gets a lease of its own', async (t) => {
+  await using store = testStore();
+  const keys = times(64, (at) => `key-${at}`);
+  for (const key of keys) await store.kv.put(key, key);
+  const { mock } = t.mock.method(BasicStore.backendOf(store), 'txn');
+  assert.ok((await Promise.all(keys.map((key) => store.kv.expire(key, 60_000)))).every(Boolean));
+  assert.ok(mock.callCount() <= 64 + 8, `${mock.callCount()} transactions`);
+
+  const { keyValues } = await store.kv.range();
+  assert.deepEqual(
+    keyValues.map(({ value }) => String(value)),
+    keys.toSorted(),
+  );
+  assert.equal(new Set(keyValues.map(({ lease }) => lease)).size, 64);
+});
