@@ -110,7 +110,7 @@ bench-jobs: build ## measure the client and the recipes beside Redis, in about 2
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 	@node bench/dist/jobs/failover.js $(if $(WRITE),--write)
 
-bench-features: build ## find slow corners: time every feature at two sizes, in about 6 minutes; WRITE=1 updates the benchmarks page
+bench-features: build ## find slow corners: time every feature at two sizes, in about 15 minutes; WRITE=1 updates the benchmarks page
 	@sh tools/install-test-tools.sh redis
 	@$(if $(ETCD),true,sh tools/install-test-tools.sh benchmarks)
 	@node bench/dist/features/main.js $(if $(WRITE),--write)

@@ -48,6 +48,8 @@ const LAZY_PROGRAM_ENTRIES = [
     'cluster/status',
     'connection/http',
     'keys/lock-commands',
+    'queue/changes',
+    'queue/reports',
     'users/users',
     'certificates/certificates',
     'backup/bucket-commands',

@@ -40,14 +40,11 @@ export async function* sharedBatches(
   for (let next = startRevision; !signal.aborted; ) {
     const known = byKey.get(id) ?? [];
     const watch = known.findLast((one) => one.mayStartAt(next)) ?? new SharedWatch(store, key, next);
-    if (!known.includes(watch))
-      byKey.set(
-        id,
-        [watch, ...known].toSorted((a, b) => a.firstRevision - b.firstRevision),
-      );
+    const all = known.includes(watch) ? known : [watch, ...known].toSorted((a, b) => a.firstRevision - b.firstRevision);
+    byKey.set(id, all);
 
-    let wake = (): void => {};
-    const reader = (): void => wake();
+    let wake: (() => void) | undefined;
+    const reader = (): void => wake?.();
     const leave = (): void => {
       reader();
       if (!watch.leave(reader)) return;

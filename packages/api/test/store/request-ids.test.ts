@@ -16,7 +16,7 @@ function world(): { readonly numbering: RequestIdIssuer; readonly pass: (ms: num
 test('a write with an unknown outcome is retried with the same request id', () => {
   const { numbering } = world();
   const first = numbering.begin();
-  const { requestId: requestId } = first;
+  const { requestId } = first;
   assert.equal(first.failed(LOST), 'retry');
   numbering.begin().end();
   const third = numbering.begin();

@@ -131,8 +131,9 @@ export async function removeBatch(
 
   if (isQueued(state)) {
     for (const { id, job } of jobs) {
-      if (job?.group !== undefined)
+      if (job?.group !== undefined) {
         deletions.push(op.delete(keys.behind(id)), op.delete(keys.groupPrefix(job.group) + id));
+      }
       if (job !== undefined) deletions.push(...dequeueOperations(keys, id, job));
     }
     puts.push(...endPartOperations(...jobs.map(({ id, job }) => job && partEndOf(keys, id, job, 'removed'))));

@@ -139,8 +139,9 @@ export class WaitingFront {
 
       if (more) return { ids, bounds: [{ priority, round: 0, revision: keyValues.at(-1)?.modRevision ?? 0 }] };
       // The list of priorities ends at the limit, too.
-      if (ids.size >= limit || at + 1 >= limit)
+      if (ids.size >= limit || at + 1 >= limit) {
         return { ids, bounds: [{ priority, round: Infinity, revision: Infinity }] };
+      }
     }
     return { ids, bounds: [] };
   }

@@ -173,8 +173,9 @@ export class RetryingCaller {
     const { incarnation, replica } = member;
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
-    if (command.requestId !== undefined && store.clusterVersion < SINCE.sessions)
+    if (command.requestId !== undefined && store.clusterVersion < SINCE.sessions) {
       return failed(REQUEST_IDS_UNSUPPORTED);
+    }
     if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE)) {
       return failed(etcdError('NoSpace'));
     }
