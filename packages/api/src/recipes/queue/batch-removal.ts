@@ -4,7 +4,6 @@
  * condition that its span is still empty.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
 import { octets } from '../../common/octets.js';
 import type { Condition, KeyValue, Operation, RangeResult } from '../../store/backend.js';
@@ -71,13 +70,12 @@ export async function readBatch(reader: QueueReader, ids: readonly string[], sel
   };
 
   const prefixes = [...exits, ...others];
-  const ranges = [rangeOf(record), prefixRange(octets(keys.allParts)), ...prefixes.map(rangeOf)];
+  const ranges = [rangeOf(record), ...prefixes.map(rangeOf)];
   const counted = await reader.read(ranges.map((range) => ({ ...range, countOnly: true })));
-  const [recordCount, partCount, ...counts] = counted.map(({ count }) => count);
+  const [recordCount, ...counts] = counted.map(({ count }) => count);
   const inUse = new Set(prefixes.filter((_, at) => counts[at] !== 0));
 
-  // A job that has ended has left its group and its parent, so its value matters only if it may be a parent itself.
-  const keysOnly = group === undefined && (state === 'done' || (state === 'failed' && partCount === 0));
+  const keysOnly = group === undefined && state === 'done';
   const names = ids.map((id) => record + id);
   const [span]: readonly (RangeResult | undefined)[] =
     recordCount === ids.length ? await reader.read([{ ...rangeOf(record), limit: ids.length, keysOnly }]) : [];

@@ -16,7 +16,7 @@ export interface JobSelection {
 export interface SelectedJob {
   readonly id: string;
   readonly found: KeyValue;
-  /** Undefined if the value is no job, or has not been read. */
+  /** Undefined for a result whose value has not been read. */
   readonly job: ReturnType<typeof unparsedJobIn>;
 }
 
@@ -49,6 +49,8 @@ export function selectJobs(
     bytes += found.value.length;
     if (taken > 0 && bytes > BYTES_MAX) break;
     const job = found.value.length === 0 ? undefined : unparsedJobIn(found.value);
+    // A program may have keys of its own below the queue's name. Only the results are in a folder of the queue's.
+    if (job === undefined && state !== 'done') continue;
     if (group !== undefined && job?.group !== group) continue;
 
     const isParent = state !== 'done' && job?.parts !== undefined;

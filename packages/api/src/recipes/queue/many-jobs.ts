@@ -22,9 +22,13 @@ import { retryBatch } from './retrying.js';
 const FIRST_JOBS = 16;
 
 async function promoteBatch(...[store, keys, ids, , remaining]: Parameters<typeof retryBatch>): Promise<BatchResult> {
-  const deletions = ids.map((id) => op.delete(keys.of('delays', id)));
+  // A program may have keys of its own below the queue's name.
+  const deletions = ids.map((id) => {
+    const delay = keys.of('delays', id);
+    return op.txn([when.exists(keys.of('jobs', id)), when.lease(delay, '!=', 0n)], [op.delete(delay)], []);
+  });
   const { results } = await commit(store, [], deletions, [], remaining());
-  return { taken: ids.length, changed: results.filter((one) => one.kind === 'delete' && one.deleted > 0).length };
+  return { taken: ids.length, changed: results.filter((one) => one.kind === 'txn' && one.succeeded).length };
 }
 
 async function countBatch(

@@ -189,3 +189,17 @@ test('destroy() of a long queue takes three requests, and reads one job', async 
   // The other key is the queue's entry in the list of queues.
   assert.deepEqual([counts.requests, counts.keys], [3, 2]);
 });
+
+test("changing all jobs leaves a program's own keys below the queue's name", async () => {
+  await using store = testStore();
+  const queue = store.queue('hr');
+  const own = ['hr/delays/42', 'hr/delays/train-7', 'hr/failed/logins', 'hr/jobs/42', 'hr/jobs/43'];
+  for (const key of own) await store.kv.put(key, '{"title":"not a job"}');
+  await queue.addMany([{ value: 1 }, { value: 2, delayMs: 60_000 }]);
+
+  assert.deepEqual([await queue.promoteAll(), await queue.retryAll()], [1, 0]);
+  const removed: number[] = [];
+  for (const state of ['delayed', 'failed', 'waiting'] as const) removed.push(await queue.removeAll(state));
+  assert.deepEqual(removed, [0, 0, 2]);
+  assert.equal((await store.kv.getMany(own)).filter(Boolean).length, own.length);
+});
