@@ -54,6 +54,18 @@ const REFUSED: readonly (readonly [RegExp, Work])[] = [
   [/put would be lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
   [/put would be lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
   [/put would be lost/, async (tx, _, sum) => [await tx.get(sum), await tx.get(sum)].map((old) => tx.put(sum, old))],
+  [
+    /would be lost/,
+    (tx, _, sum) =>
+      Promise.all([
+        tx.update(sum, added),
+        tx.get(sum).then(async (old) => tx.put(sum, added(await nextIteration(old)))),
+      ]),
+  ],
+  [
+    /put would be lost/,
+    (tx, _, sum) => Promise.all([tx.range(), tx.get(sum)].map((read) => read.then(() => tx.put(sum, 1)))),
+  ],
   [/make it permanent/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
   [/make it permanent/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
   [
@@ -72,7 +84,8 @@ test("a put that would lose another put or a key's expiry is refused", async () 
 test('one step may read a key twice, and then put it twice', async () => {
   for (const work of [
     async (tx, _, sum) => (await tx.get(sum)) + Number(tx.put(sum, 1 + (await tx.update(sum, added)))),
-    async (tx, _, sum) => [await Promise.all([tx.range(), tx.get(sum)]), tx.put(sum, 1), tx.put(sum, 2)],
+    async (tx, _, sum) => [await tx.range(), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)],
+    async (tx, _, sum) => [await tx.update(sum, added), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)],
     async (tx, store) => {
       const cart = store.value('slips/cart').json<number[]>({ initial: [] });
       const [lines] = await Promise.all([tx.get(cart), tx.get(cart)]);
