@@ -15,7 +15,8 @@ export class KeyReader {
   }
 
   async getMany(keys: readonly string[]): Promise<Found> {
-    const batch = (this.#batch ??= { keys: [], found: this.#send() });
+    const first: string[] = [];
+    const batch = (this.#batch ??= { keys: first, found: this.#send(first) });
     const from = batch.keys.push(...keys) - keys.length;
     try {
       return (await batch.found).slice(from, from + keys.length);
@@ -28,12 +29,14 @@ export class KeyReader {
     }
   }
 
-  async #send(): Promise<Found> {
-    let keys: readonly string[] = [];
-    const store = await this.#store().finally(() => {
-      keys = this.#batch?.keys ?? [];
+  /** The read leaves as soon as a write would, so that a later write does not overtake it. */
+  async #send(keys: readonly string[]): Promise<Found> {
+    let store: Store;
+    try {
+      store = await this.#store();
+    } finally {
       this.#batch = undefined;
-    });
+    }
     return await read(store, keys);
   }
 }

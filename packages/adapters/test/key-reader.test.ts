@@ -26,3 +26,10 @@ test('a refused key does not fail the reads that began with it', async () => {
   await assert.rejects(bad, { kind: 'invalid' });
   assert.equal(String((await good)[0]?.value), '1');
 });
+
+test('a write does not overtake the read before it', async () => {
+  await using store = testStore();
+  const cache = new Keyv(new KeyvStore(store));
+  await cache.set('a', 'old');
+  assert.equal((await Promise.all([cache.get('a'), cache.set('a', 'new')]))[0], 'old');
+});
