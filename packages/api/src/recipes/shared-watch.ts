@@ -102,8 +102,9 @@ class SharedWatch {
     this.#batches = this.#watch.batches();
   }
 
+  /** A watch that waits for no batch may have old ones unread, even of a cluster that a restore has replaced. */
   mayStartAt(revision: number): boolean {
-    return this.#end === undefined && revision >= this.firstRevision;
+    return this.#isPulling && revision >= this.firstRevision;
   }
 
   join(reader: () => void): void {

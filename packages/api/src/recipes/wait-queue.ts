@@ -234,8 +234,11 @@ async function writeEntry(
 
     // Closing the store ends a request anyway, so only another signal is worth a listener.
     const call = signal === store.closing ? {} : { signal };
+    const { joins, releases } = batchersOf(store);
+    // A lock that this store has just released must be free.
+    releases.flush();
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
-    const request = batchersOf(store).joins.txn(name, { compare: [when.absent(keyBytes)], success }, call);
+    const request = joins.txn(name, { compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} already exists`);
 

@@ -163,3 +163,31 @@ test('concurrent calls of expire() share their second write, and each key gets a
   );
   assert.equal(new Set(keyValues.map(({ lease }) => lease)).size, 64);
 });
+
+test('a new loop does not wait for the backlog of a loop that is busy', async () => {
+  await using store = testStore({ delayMs: 20 });
+  const count = store.value('count').json({ initial: 0 });
+  const within = async <Result>(forMs: number, work: Promise<Result>): Promise<Result | undefined> =>
+    (
+      await Promise.all([
+        Promise.race([work, new Promise<undefined>((resolve) => store.clock.after(forMs, () => resolve(undefined)))]),
+        store.clock.advance(forMs),
+      ])
+    )[0];
+  const busy = count.follow();
+  await within(100, busy.next());
+  await within(200, Promise.all([busy.next(), count.put(1)]));
+  for (let value = 2; value <= 100; value++) await within(100, count.put(value));
+
+  const late = count.follow();
+  assert.equal((await within(100, late.next()))?.value, 100);
+  assert.equal((await within(200, Promise.all([late.next(), count.put(101)])))?.[0].value, 101);
+});
+
+test('a lock that a store has begun to release is free for its next call', async () => {
+  await using store = testStore();
+  const held = await Promise.all(['a', 'b', 'c'].map((name) => store.lock(name)));
+  await store.lock('spare', () => {});
+  for (const lock of held) void lock.release();
+  await store.lock('c', { waitMs: 0 });
+});
