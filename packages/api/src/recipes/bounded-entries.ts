@@ -16,7 +16,6 @@ import type { Bytes } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { withFallback } from '../common/fallback.js';
 import { octets } from '../common/octets.js';
-import { SharedReads } from '../common/shared-reads.js';
 import { warnOfMistake } from '../common/warnings.js';
 import type { Condition, KeyValue, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
@@ -73,7 +72,8 @@ export class BoundedEntries {
   readonly #turnKey: string;
   readonly #bytesKey: string;
   readonly #halfBytes: number;
-  readonly #lookups = new SharedReads<Lookup>();
+  /** The reads that are about to be sent. */
+  readonly #lookups = new Map<string, Promise<Lookup>>();
   /** The latest turn that this object has seen. Each write checks it. */
   #turn = 0;
   /** The bytes that may still be added to the store, as of the latest read of its size. */
@@ -104,23 +104,33 @@ export class BoundedEntries {
   }
 
   /**
-   * Reads an entry, or the key's deletions if there is none. Concurrent calls for one key share their requests, each of
-   * which may take `deadlineMs`.
+   * Reads an entry, or the key's deletions if there is none. The calls of one tick share a request. A later call must
+   * not share it, because the request may have passed a deletion that has been acknowledged since.
    */
   lookUp(key: string, deadlineMs: number): Promise<Lookup> {
-    return this.#lookups.read(`${deadlineMs} ${key}`, async () => {
-      const entries = this.#inBothHalves('value', key);
-      const { succeeded: isMiss, results } = await BasicStore.backendOf(this.#store).txn(
-        {
-          compare: entries.map((entry) => when.absent(entry)),
-          success: this.#deletionKeys(key).map((name) => op.get(name)),
-          failure: entries.map((entry) => op.get(entry)),
-        },
-        { deadlineMs },
-      );
-      const found = results.map(firstKeyValueOf);
-      return isMiss ? { deletions: this.#deletionsIn(found) } : { stored: this.#valueIn(found) };
-    });
+    const name = `${deadlineMs} ${key}`;
+    const lookup =
+      this.#lookups.get(name) ??
+      Promise.resolve().then(() => {
+        this.#lookups.delete(name);
+        return this.#lookUp(key, deadlineMs);
+      });
+    this.#lookups.set(name, lookup);
+    return lookup;
+  }
+
+  async #lookUp(key: string, deadlineMs: number): Promise<Lookup> {
+    const entries = this.#inBothHalves('value', key);
+    const { succeeded: isMiss, results } = await BasicStore.backendOf(this.#store).txn(
+      {
+        compare: entries.map((entry) => when.absent(entry)),
+        success: this.#deletionKeys(key).map((name) => op.get(name)),
+        failure: entries.map((entry) => op.get(entry)),
+      },
+      { deadlineMs },
+    );
+    const found = results.map(firstKeyValueOf);
+    return isMiss ? { deletions: this.#deletionsIn(found) } : { stored: this.#valueIn(found) };
   }
 
   async deletionsOf(key: string, call: CallOptions): Promise<Deletions> {

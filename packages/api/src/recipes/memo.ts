@@ -116,8 +116,7 @@ export class Memo<Input = unknown, Output = Input> {
     const remaining = shareDeadline(this.#store.clock, { deadlineMs: this.#deadlineMs });
     let deletions: Deletions | undefined;
     try {
-      const lookUp = (): ReturnType<BoundedEntries['lookUp']> => this.#entries.lookUp(key, this.#deadlineMs);
-      const found = await bounded(this.#store.clock, remaining(), 'rejected', lookUp);
+      const found = await this.#entries.lookUp(key, this.#deadlineMs);
       const hit = found.stored && (await this.#decodeStored(found.stored));
       if (hit !== undefined) return hit.value;
       deletions = found.deletions ?? (await this.#entries.deletionsOf(key, remaining()));

@@ -192,7 +192,7 @@ test('concurrent calls for one key share their reads, and each gets a value of i
   assert.ok(reads.mock.callCount() <= 3, `${reads.mock.callCount()} requests for the misses`);
   reads.mock.resetCalls();
   assert.equal(new Set(await getAll()).size, 500);
-  assert.equal(reads.mock.callCount(), 2);
+  assert.equal(reads.mock.callCount(), 1);
 });
 
 test('an entry ends after ttlMs, and a failed load is not cached', async () => {
@@ -230,4 +230,18 @@ test('a missing permission and wrong arguments are errors, not misses', async ()
   }
   await assert.rejects(store.memo('m/', OPTIONS).get(7 as never, assert.fail), /key is/);
   await assert.rejects(store.memo('m/', OPTIONS).get('a', 7 as never), /load is/);
+});
+
+test('overlapping calls on a slow link do not load a cached key again', async () => {
+  await using store = testStore({ delayMs: 150 });
+  const memo = store.memo('reports/', { bytesMax: 2 ** 20, ttlMs: 600_000 });
+  let loads = 0;
+  const calls = [memo.get('a', () => ++loads)];
+  await store.clock.advance(5_000);
+  for (let call = 0; call < 200; call++) {
+    calls.push(memo.get('a', () => ++loads));
+    await store.clock.advance(10);
+  }
+  await Promise.all([...calls, store.clock.advance(5_000)]);
+  assert.equal(loads, 1);
 });
