@@ -2,6 +2,7 @@
 import type { JobState } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
+import { onStopSignals } from '../common/signals.js';
 import type { ClientFlags } from '../connection/client-command.js';
 import { withStore } from '../connection/store.js';
 import { findLossyNumber } from './json-numbers.js';
@@ -81,9 +82,12 @@ export async function changeJobs(
     await requireQueue(store, name);
     const queue = store.queue(name);
     if (all !== undefined) {
-      const changing =
-        change === 'remove' ? queue.removeAll(all as JobState, { group }) : queue[`${change}All`]({ group });
-      return report(await changing);
+      // The error of an interrupted call says how many jobs it has changed.
+      const stop = new AbortController();
+      const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], () => stop.abort());
+      const call = { group, signal: stop.signal };
+      const changing = change === 'remove' ? queue.removeAll(all as JobState, call) : queue[`${change}All`](call);
+      return report(await changing.finally(removeHandlers));
     }
 
     // The jobs may share a group, so they are retried one after another.

@@ -63,3 +63,20 @@ testModes('the queue commands list, retry and remove the jobs of one group', asy
   const { waiting, failed, done } = await queue.counts();
   assert.deepEqual([waiting, failed, done], [1, 1, undefined]);
 });
+
+testModes('an interrupted change of all jobs says how many it has changed', async (t, mode) => {
+  await using scene = await started(t, mode, 900);
+  const { store, queue, run } = scene;
+  const others = process.listeners('SIGINT');
+  const removals = store.watch({ prefix: 'q/jobs/' }).batches();
+  await removals.next();
+  const removing = run('queue remove q --all waiting');
+  // The second write shows that the command has the response to its first.
+  for (const _ of [1, 2]) await removals.next();
+  for (const listener of process.listeners('SIGINT')) if (!others.includes(listener)) listener('SIGINT');
+
+  const { code, err } = await removing;
+  assert.notEqual(code, 0);
+  assert.match(err, /\d+ jobs were removed, but/);
+  assert.ok((await queue.counts()).waiting > 0);
+});
