@@ -2,7 +2,6 @@
 
 export type {
   Comparison,
-  DeleteOptions,
   DeleteSettings,
   FixedWindowOptions,
   GrantOptions,
@@ -14,7 +13,6 @@ export type {
   PutSettings,
   RangeSettings,
   ReadOptions,
-  ScanOptions,
   SelectionOptions,
   Sort,
   TimeToLiveOptions,

@@ -8,6 +8,7 @@ import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 
+export { StoreError } from '@quorate/api';
 export * from '@quorate/api/store-types';
 export type { MovableClock, TestNetwork } from './embedded/test-process.js';
 export type { TestStoreOptions } from './embedded/test-world.js';

@@ -49,7 +49,7 @@ import type { ServedDoor } from './user-door.js';
 export interface StandaloneOptions {
   readonly name?: string | undefined;
   readonly clientAddress?: string | undefined;
-  /** Receives errors thrown by callbacks, like `OpenOptions.onFault`. */
+  /** Receives errors thrown by callbacks. @internal */
   readonly onFault?: ((error: unknown) => void) | undefined;
 }
 

@@ -52,7 +52,10 @@ export interface QueueCounts {
   /** Number of running calls of work(). */
   readonly workers: number;
   readonly paused: boolean;
-  /** Number of waiting jobs that could start now: they are first in their groups, and the queue is not paused. */
+  /**
+   * Number of waiting jobs that could start now: they are first in their groups, and the queue is not paused. In a
+   * long queue, this is a lower bound.
+   */
   readonly ready: number;
   /**
    * Milliseconds since the oldest ready job became ready. Absent if there is none. In a queue of over 250 jobs, a

@@ -304,8 +304,8 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
 
   /**
    * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order
-   * in which they will start, and the others oldest first. Jobs that wait for their parts are the last delayed ones.
-   * `deadlineMs` applies to each request.
+   * in which they are due, although workers may start them in a slightly different one. The others come oldest first.
+   * Jobs that wait for their parts are the last delayed ones. `deadlineMs` applies to each request.
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Stored>, void, undefined> {
     const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS_CHECKS);
