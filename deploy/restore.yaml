@@ -1,10 +1,14 @@
-# Fills the first pod's volume from a backup: docs/operating/restoring.md, "In Kubernetes", has the steps. Set the image, the file and its
-# claim. The other names assume the release quorate in the namespace quorate. If the members have a nodeSelector, an affinity or
-# tolerations, give this pod the same: the new volume may stay on this pod's node.
+# Fills the first pod's volume from a backup: docs/operating/restoring.md, "Restore a backup file in Kubernetes", has the steps. Set the
+# image, the file in `args`, and its claim in the last line, which the pod mounts at /backup. The other names assume the release quorate
+# in the namespace quorate. If the members have a nodeSelector, an affinity or tolerations, give this pod the same: the new volume may
+# stay on this pod's node.
 apiVersion: v1
 kind: Pod
 metadata:
   name: quorate-restore
+  labels:
+    # The last step deletes this pod together with the old volumes.
+    quorate/replace: "true"
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false

@@ -76,7 +76,7 @@ export const FAILURES: readonly Failure[] = [
     },
     cure: async (cluster, page) => {
       assert.match(await cluster.run(page.commands('Find what fills the store', 3)), /^ *\d+ cache/);
-      for (const step of [1, 2, 3]) await cluster.run(page.commands('Make room', step));
+      await cluster.run(page.commands('Make room'));
     },
   },
   {

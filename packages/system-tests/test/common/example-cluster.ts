@@ -36,11 +36,16 @@ export class Page {
     this.#text = readFileSync(new URL(`../../../../../docs/operating/${name}.md`, import.meta.url), 'utf8');
   }
 
-  /** Returns the commands of a numbered step under a heading. Step 0 is the text before the first step. */
-  commands(heading: string, step = 0): string {
-    const section = this.#text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? '';
-    const [found] = (section.split(/^(?=\d\. )/m)[step] ?? '').matchAll(BLOCK);
-    const commands = found?.[1] ?? assert.fail(`no commands in step ${step} of ${heading}`);
+  /**
+   * Returns the commands of a numbered step under a heading. Step 0 is the text before the first step. With `system`,
+   * returns the step's block that begins with that word as a comment.
+   */
+  commands(heading: string, step = 0, system?: 'systemd'): string {
+    // A comment in a block of commands is no heading.
+    const section = this.#text.split(/(?<!```sh\n)^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? '';
+    const blocks = [...(section.split(/^(?=\d\. )/m)[step] ?? '').matchAll(BLOCK)].map(([, block = '']) => block);
+    const found = blocks.find((block) => system === undefined || block.trimStart().startsWith(`# ${system}`));
+    const commands = found ?? assert.fail(`no commands in step ${step} of ${heading}`);
     this.#taken.add(commands);
     return commands;
   }

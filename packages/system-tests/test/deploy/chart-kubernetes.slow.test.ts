@@ -3,7 +3,7 @@
  * does that.
  */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
@@ -12,7 +12,7 @@ import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
 import { CHART_README } from '../common/example-cluster.js';
 import { ControlPlane } from './control-plane.js';
 import { Namespace } from './namespace.js';
-import { CHART } from './tools.js';
+import { CHART, DEPLOY } from './tools.js';
 
 const RESTARTING = 'podAnnotations.changed=once';
 const skip = skipWithout('kube-apiserver') || skipWithout('helm') || skipWithout('go');
@@ -207,17 +207,75 @@ async function drains(t: TestContext): Promise<void> {
   await evict('quorate-1');
 }
 
+/**
+ * Lets the manual's steps write their files to a new directory, in which `survivor` is named. No container runs, so
+ * `kubectl exec` always prints a copy of a data directory.
+ */
+function nameSurvivor(space: Namespace, survivor: string): void {
+  const home = mkdtempSync(path.join(folder, 'home-'));
+  symlinkSync(DEPLOY, path.join(home, 'deploy'));
+  mkdirSync(path.join(home, 'member', 'wal'), { recursive: true });
+  writeFileSync(path.join(home, 'member', 'wal', '1.log'), '');
+  space.preamble = `cd '${home}'; SURVIVOR='${survivor}'
+    kubectl() { if [ "$1" = exec ]; then tar -c member; else command kubectl --namespace ${space.name} "$@"; fi; }`;
+}
+
+async function losesQuorum(space: Namespace): Promise<void> {
+  space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
+  await space.settle(0);
+}
+
 async function restores(t: TestContext): Promise<void> {
-  const space = await installed(t, 'persistence.size=2Gi,backup.enabled=true');
-  const follow = (step: number): Promise<string> => space.follow('In Kubernetes', step, 'restoring');
-  // Step 7 reads the pod's log, which needs a kubelet.
-  for (const step of [4, 5, 6, 8, 9]) await follow(step);
+  const space = await installed(
+    t,
+    'persistence.size=2Gi,backup.enabled=true,persistence.retentionPolicy.whenScaled=Delete',
+  );
+  const follow = (step: number): Promise<string> =>
+    space.follow('Restore a backup file in Kubernetes', step, 'restoring');
+  const before = await volumeIds(space);
+  nameSurvivor(space, 'none');
+  await losesQuorum(space);
+  await assert.rejects(follow(2), /condition not met/);
+  await space.upgrade('persistence.retentionPolicy.whenScaled=Retain');
+
+  for (const step of [2, 3]) await follow(step);
+  assert.deepEqual(await keptVolumes(space, before), [false, true, true]);
+  space.broken.clear();
+  // Step 4 reads the pod's log, which needs a kubelet.
+  await follow(5);
+  assert.deepEqual(await keptVolumes(space, before), [false, false, false]);
   assert.equal(await space.field('pvc/data-quorate-0', '.spec.resources.requests.storage'), '2Gi');
 
   const volumes = await volumeIds(space);
-  await follow(5);
-  for (const step of [6, 8]) await assert.rejects(follow(step), /already exists|not found/);
+  await assert.rejects(follow(2), /condition not met/);
+  await assert.rejects(follow(5), /not found/);
+  await space.upgrade('replicaCount=0');
+  await assert.rejects(follow(3), /already exists/);
   assert.deepEqual(await volumeIds(space), volumes);
+  assert.equal(await space.field('pvc/quorate-backup', '.metadata.deletionTimestamp'), '');
+}
+
+async function restoresLatest(t: TestContext): Promise<void> {
+  const space = await installed(t, 'continuousBackup.url=s3://bucket/quorate,continuousBackup.keySecret=keys');
+  const follow = (step: number): Promise<string> =>
+    space.follow('Restore the latest state in Kubernetes', step, 'restoring');
+  await assert.rejects(follow(1), /condition not met/);
+
+  await losesQuorum(space);
+  await follow(1);
+  space.broken.clear();
+  await space.settle();
+  assert.match(await space.field('pod/quorate-0', '.spec.containers[0].env'), /"QUORATE_RESTORE","value":"required"/);
+  await follow(2);
+}
+
+/** Says for each member whether it still has its volume. Waits for the claims that the StatefulSet creates again. */
+async function keptVolumes(space: Namespace, before: readonly string[]): Promise<readonly boolean[]> {
+  const after = await plane.until(async () => {
+    const ids = await volumeIds(space).catch(() => []);
+    return ids.length === 3 && ids;
+  }, 'each member has a claim');
+  return after.map((id) => before.includes(id));
 }
 
 /** A claim that is being deleted has a further word. */
@@ -229,28 +287,35 @@ async function volumeIds(space: Namespace): Promise<string[]> {
 async function forces(t: TestContext): Promise<void> {
   const space = await installed(t);
   const follow = (step: number): Promise<string> => space.follow('Force the survivor', step, 'restoring');
-  const args = (): Promise<string> => space.field('pod/quorate-2', '.spec.containers[0].args');
+  const args = (): Promise<string> => space.field('pod/quorate-0', '.spec.containers[0].args');
   const before = await volumeIds(space);
-  space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
-  await space.settle(0);
+  nameSurvivor(space, 'quorate-0');
+  await assert.rejects(follow(2), /condition not met/);
 
-  for (const step of [2, 3]) await follow(step);
-  const marked = 'kubectl get pvc,pod --selector quorate/discard --output name';
-  await plane.until(async () => (await space.shell(marked)) === '', 'the marked objects are gone');
+  await losesQuorum(space);
+  for (const mistake of ['', 'quorate-7']) {
+    nameSurvivor(space, mistake);
+    for (const step of [2, 4]) await assert.rejects(follow(step));
+  }
+  assert.deepEqual(await volumeIds(space), before);
+
+  nameSurvivor(space, 'quorate-0');
+  await assert.rejects(follow(4));
+  await follow(2);
+  assert.deepEqual(await keptVolumes(space, before), [true, false, false]);
   await plane.until(async () => (await space.pods()).length === 3, 'the pods are back');
-  const after = await plane.until(() => volumeIds(space).catch(() => undefined), 'the claims are back');
-  assert.deepEqual(
-    after.map((id) => before.includes(id)),
-    [false, false, true],
-  );
+  const after = await volumeIds(space);
 
   await follow(4);
   space.broken.clear();
   await space.settle(3);
   assert.match(await args(), /--force-new-cluster/);
 
-  for (const step of [5, 5, 3]) await follow(step);
+  for (const step of [5, 5]) await follow(step);
   await space.settle();
+  // The copy of the first time is not in this directory, so only the ready pods stop the step.
+  nameSurvivor(space, 'quorate-0');
+  for (const step of [2, 4]) await assert.rejects(follow(step));
   assert.equal(await args(), '["serve"]');
   assert.deepEqual(await volumeIds(space), after);
 }
@@ -333,7 +398,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
     await plane.start();
-    await plane.addVolumes(98 + 4 * frozenVersions('chart').length);
+    await plane.addVolumes(102 + 4 * frozenVersions('chart').length);
   });
   after(async () => {
     await plane.stop();
@@ -345,6 +410,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
   describe('upgrades', upgrades);
   it('a node drain is blocked only if it would break quorum', drains);
   it('a backup is restored into a volume of the configured size', restores);
+  it('the pods restart to restore the continuous backup only if none is ready', restoresLatest);
   it('forcing a survivor keeps its volume, and repeated steps do not bring the flag back', forces);
   it('the manual installs a release with generated secrets', installsByManual);
   it('the manual installs kubernetes.yaml with the Secret that its pods mount', installsWithoutHelm);

@@ -70,7 +70,7 @@ async function restoresScheduledBackup({ pods, release }: Installed): Promise<vo
   assert.ok(after > before, `the revision, and so the fencing tokens, went from ${before} back to ${after}`);
 }
 
-/** Follows "In Kubernetes" of docs/operating/restoring.md. */
+/** Runs deploy/restore.yaml on a file that the last pod with data has saved. */
 async function restoresFromSurvivor({ pods, release }: Installed): Promise<void> {
   await put(pods, 'quorate-2', 'survived');
   await pods.cluster.waitConverged();

@@ -28,6 +28,8 @@ export class Namespace {
   readonly name: string;
   /** The names of pods that run, but are not ready. */
   readonly broken: Set<string> = new Set();
+  /** Commands that run before each step of the manual, which gets a new shell. */
+  preamble = '';
   readonly #plane: ControlPlane;
   #isClosed = false;
   #reporting: Promise<void> | undefined;
@@ -84,11 +86,12 @@ export class Namespace {
    */
   async follow(heading: string, step: number, page = 'kubernetes'): Promise<string> {
     const commands = new Page(page).commands(heading, step).replaceAll(' --namespace quorate', '');
-    const output = await this.shell(commands);
+    const paste = (): Promise<string> => this.shell(`${this.preamble}\n${commands}`);
+    const output = await paste();
     if (!mayDestroy(commands)) return output;
 
     const before = await this.#claimIds();
-    await this.shell(commands).catch(() => '');
+    await paste().catch(() => '');
     const after = await this.#claimIds();
     assert.ok(
       before.every((id) => after.includes(id)),

@@ -3,6 +3,7 @@
  * - a line `## TITLE` begins a step, which gets a new machine if its title begins with "A new machine";
  * - the text before the first step, and the suite's common scripts, run before each step;
  * - a line `manual 'HEADING' STEP` stands for those commands of the suite's page, or of a page named after STEP.
+ *   The word `systemd` after the page chooses the step's block for systemd.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,6 +11,7 @@ import { Page } from '../common/example-cluster.js';
 import { ROOT } from '../deploy/tools.js';
 
 export const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'guest');
+const MANUAL = /^ *manual '(.+)' (\d)(?: (\S+)(?: (systemd))?)?$/gm;
 
 export interface Suite {
   /** The name of a page in docs/operating. */
@@ -43,10 +45,10 @@ export function stepsOf(suite: Suite, part: string, pages: ReadonlyMap<string, P
   const [preamble, ...steps] = [...suite.common, part]
     .map((name) => readFileSync(path.join(SCRIPTS, suite.folder, `${name}.sh`), 'utf8'))
     .join('')
-    .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, name: string = suite.page) =>
+    .replace(MANUAL, (_, heading: string, step: string, name: string = suite.page, system?: 'systemd') =>
       // `bash -e` overlooks a failure on the left of `&&`, so each chain gets a check of its own.
       (pages.get(name) ?? new Page(name))
-        .commands(heading, Number(step))
+        .commands(heading, Number(step), system)
         .replace(/&&\s[^]*?(?<![&|\\])\n/g, '$&test $? = 0\n'),
     )
     .split(/^## /m);

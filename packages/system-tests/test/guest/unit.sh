@@ -127,8 +127,8 @@ prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quora
 never_restarted
 
 ## An empty member restores the continuous backup
-systemctl stop quorate
-rm -r /var/lib/quorate/member
+manual 'Before any restore' 1 restoring systemd
+manual 'Before any restore' 2 restoring systemd
 mount --bind --mkdir backup $share
 install_backup
 manual 'With systemd' 2 restoring
@@ -138,8 +138,8 @@ has last
 eventually uploaded
 
 ## Root restores an earlier moment
-systemctl stop quorate
-rm -r /var/lib/quorate/member
+manual 'Before any restore' 1 restoring systemd
+manual 'Before any restore' 2 restoring systemd
 REVISION=$(< revision)
 export REVISION
 manual 'With systemd' 3 restoring

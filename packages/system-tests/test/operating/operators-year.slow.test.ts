@@ -15,8 +15,8 @@ const expected = { members: 1, keys: new Map<string, string>(), users: [] as str
 
 /** The pages that the year has followed. Each remembers which of its commands have run. */
 const pages = new Map<string, Page>();
-/** Commands for systemd and Kubernetes, which the tests in guest/, deploy/ and kubeadm/ cover. */
-const OTHER_SYSTEMS = /kubectl|kubernetes|\/registry\/|helm|\/(?:etc|var\/lib)\/quorate/;
+/** Commands for systemd and Kubernetes, which are left to the tests in guest/, deploy/, kubeadm/ and pasted/. */
+const OTHER_SYSTEMS = /# systemd|SURVIVOR=|kubectl|kubernetes|\/registry\/|helm|\/(?:etc|var\/lib)\/quorate/;
 
 function pageOf(name: string): Page {
   const page = pages.get(name) ?? new Page(name);
@@ -111,9 +111,23 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
   for (const at of [2, 3]) await cluster.paste(step(at));
   await restartInTurn(cluster);
   await cluster.run("quorate auth status | grep 'is enabled'");
-  for (const at of [1, 2]) await cluster.paste(page.commands('Add a client', at));
+  await cluster.paste(page.commands('Add a client', 1));
   await cluster.run('quorate user add bob --no-password; quorate user grant-role bob root');
   expected.users = ['alice', 'bob', 'root'];
+}
+
+async function secondCluster(cluster: ExampleCluster, page: Page): Promise<void> {
+  await cluster.run(`kill $(cat node3.pid); wait $(cat node3.pid)
+    quorate serve --env-file node3.env --force-new-cluster 2>> node3.log & echo $! > node3.pid`);
+  await cluster.until('node3 has stopped serving', async () => {
+    const { out, err } = await cluster.ask(2, 'status');
+    return (out + err).includes('refuses clients because of a second cluster');
+  });
+
+  assert.match(await cluster.paste(page.commands('Keep one cluster', 2)), /^saved other-node3\.db[^]*^renamed /m);
+  await cluster.paste(page.commands('Keep one cluster', 4));
+  await cluster.untilWhole();
+  assert.match(await cluster.run(page.commands('Keep one cluster', 2), { mayFail: true }), /already exists/);
 }
 
 const wordsOf = (commands: string): string[] => commands.trim().split(/[\s\\]+/);
@@ -213,14 +227,17 @@ async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
     /^"storeBytes":\d{6,}\n"historyBytes":\d+\n"quotaBytes":2000000\n/,
   );
   assert.match(await cluster.paste(page.commands('Find what fills the store', 3)), /^ *\d\d cache\n/);
-  assert.match(await cluster.paste(page.commands('Make room', 1)), /^ *\d\d cache\.jsonl$/m);
-  for (const step of [2, 3]) await cluster.paste(page.commands('Make room', step));
+  assert.match(await cluster.paste(page.commands('Make room')), /^exported (\d\d) keys\ndeleted \1 keys.*\ncompacted /);
   await check();
+
   await fill();
-  for (const step of [1, 2]) await cluster.paste(page.commands('Raise the quota', step));
+  await cluster.run(page.commands('Make room'), { mayFail: true });
+  assert.equal((await cluster.ask(0, 'get', 'cache/0')).code, 0, 'a key that the export lacks is deleted');
+  await cluster.paste(page.commands('Raise the quota', 1));
+  await restartInTurn(cluster);
   assert.equal(await cluster.paste(page.commands('Raise the quota', 3)), '"quotaBytes":4294967296\n'.repeat(3));
   await check();
-  await cluster.paste(page.commands('Make room', 2));
+  await cluster.run(`rm cache.jsonl\n${page.commands('Make room')}`);
 }
 
 async function loseMajority(cluster: ExampleCluster, page: Page, value: string): Promise<number> {
@@ -239,30 +256,40 @@ async function checkMajority(cluster: ExampleCluster, page: Page): Promise<void>
 
 async function forcedMember(cluster: ExampleCluster, page: Page): Promise<void> {
   const revision = await loseMajority(cluster, page, 'forced');
-  assert.match(await cluster.paste(page.commands('Choose the member', 3)), /read the data directory node3\.saved/);
   const compared = await cluster.paste(page.commands('Choose the method'));
   assert.match(compared, new RegExp(`latest .*\\b${revision}\\b[^]*^"revision":${revision}$`, 'm'));
   assert.deepEqual(compared.match(/^"\w+"/gm), ['"lastIndex"', '"revision"']);
-  await cluster.paste(page.commands('Force one member', 2));
+  assert.match(await cluster.paste(page.commands('Force one member', 2)), /read the data directory node3\.saved/);
   assert.match(await cluster.paste(page.commands('Force one member', 3)), /node3 .* leader /);
   await put(cluster, 'alone', 'yes');
   await cluster.paste(page.commands('Force one member', 4));
   await checkMajority(cluster, page);
+
+  const pid = await cluster.run('cat node3.pid');
+  assert.equal(await cluster.run(page.commands('Force one member', 2), { mayFail: true }), '');
+  assert.equal(await cluster.run('kill -0 $(cat node3.pid) && cat node3.pid'), pid, 'a healthy member is forced');
+}
+
+async function stopAndMoveAside(cluster: ExampleCluster): Promise<void> {
+  const restoring = pageOf('restoring');
+  // This step also names the members that are lost.
+  await cluster.paste(restoring.commands('Before any restore', 1), { mayFail: true });
+  await cluster.paste(restoring.commands('Before any restore', 2));
 }
 
 async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'restored');
-  for (const step of [1, 2, 3, 4]) await cluster.paste(page.commands('Restore the continuous backup', step));
+  assert.match(await cluster.paste(page.commands('Restore the continuous backup')), /verified timeline/);
+  await stopAndMoveAside(cluster);
+  await cluster.paste(pageOf('restoring').commands('Restore the latest state', 2));
   await checkMajority(cluster, page);
 }
 
 async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'saved');
   await cluster.paste(page.commands('Save and restore'));
+  await stopAndMoveAside(cluster);
   const restoring = pageOf('restoring');
-  // This step also names the members that are lost.
-  await cluster.paste(restoring.commands('Before any restore', 1), { mayFail: true });
-  await cluster.paste(restoring.commands('Before any restore', 2));
   await cluster.paste(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
   for (const at of [1, 2]) await cluster.paste(restoring.commands('Start the members', at));
   await checkMajority(cluster, page);
@@ -313,6 +340,7 @@ const YEAR = [
   ['one server becomes three', 'growing', oneToThree],
   ['a fourth member is added and removed', 'membership', fourthMember],
   ['TLS and authentication are enabled', 'security', tlsAndUsers],
+  ['a member is forced by mistake, and returns to its cluster', 'emergencies/second-cluster', secondCluster],
   ['continuous backup is enabled', 'backup', backupOn],
   ["the first member's disk is replaced", 'membership', replacedDisk],
   ['the quota is full', 'emergencies/full-quota', fullQuota],

@@ -1,12 +1,12 @@
 /** A reader's machine in a temporary directory. shell.sh has its programs, and worlds.sh its files. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { shortLived } from '@quorate/testkit';
 import { DEPLOY, ROOT } from '../deploy/tools.js';
 import type { Block } from './blocks.js';
 
-export const WORLDS = ['new', 'lost', 'stopped', 'running', 'moving', 'moved'] as const;
+export const WORLDS = ['new', 'lost', 'stopped', 'running', 'survivor', 'moving', 'moved', 'moved_back'] as const;
 const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'pasted');
 const BASH = execFileSync('sh', ['-c', 'command -v bash || true'], { encoding: 'utf8' }).trim();
 /** The start of an absolute path. shell.sh refuses those that this pattern misses. */
@@ -20,6 +20,8 @@ export interface Outcome {
   readonly output: string;
   /** The command lines that ran, each once. */
   readonly calls: readonly string[];
+  /** The command lines that ended without an error. */
+  readonly succeeded: readonly string[];
   /** The programs that ended with an error. */
   readonly errors: readonly string[];
   readonly faults: readonly string[];
@@ -34,7 +36,6 @@ export class Machine {
   readonly #folder: string;
   readonly #state: string;
   readonly #endpoint: string;
-  #now = 1_800_000_000;
 
   /** `folder` has `backup.db`, `bucket`, `member` and `certificates`. `endpoint` takes the place of every member. */
   constructor(folder: string, endpoint: string) {
@@ -64,15 +65,20 @@ export class Machine {
 
   /** Calls a function of worlds.sh. */
   change(name: string): void {
-    this.#now += 1;
     execFileSync(BASH, ['-ec', `. '${SCRIPTS}/worlds.sh'; ${name}`], this.#options({ PATH: process.env['PATH'] }));
+  }
+
+  /** Lets the reader finish the procedure, and the clock move on. Until then, each paste has the same command lines. */
+  passTime(): void {
+    writeFileSync(path.join(this.#state, 'later'), '');
+    this.change('time_passes');
   }
 
   /** Pastes a block. The command line `failing` fails each time, without any effect. */
   paste({ commands, functions }: Omit<Block, 'place'>, failing = ''): Outcome {
     const local = `${functions}\n${commands}`
       .replace(ABSOLUTE, `${this.root}/`)
-      .replace(/(?<= (?:-e|--endpoints?) )[\w.]+:(?:\$\(\(.*?\)\)|\S*\w)/g, this.#endpoint)
+      .replace(/(?<= (?:-e|--endpoints?) )(?:"\$\(hostname\):\d+"|[\w.$]+:(?:\$\(\(.*?\)\)|\S*\w))/g, this.#endpoint)
       .replace(/(?<=_ENDPOINTS=)\S+/g, this.#endpoint)
       .replaceAll('--url file://', `--url file://${this.root}`)
       .replace(moment('export|compact'), '')
@@ -80,7 +86,8 @@ export class Machine {
       .replace(moment('backup restore'), ' --latest')
       .replace(' --full NAME', '')
       .replace(/\{1\.\.\d{3,}\}/g, '{1..3}');
-    for (const name of ['calls', 'errors', 'faults', 'failed']) rmSync(path.join(this.#state, name), { force: true });
+    for (const name of ['calls', 'succeeded', 'errors', 'faults', 'failed'])
+      rmSync(path.join(this.#state, name), { force: true });
 
     const script = `. '${SCRIPTS}/shell.sh'\n${local}\nstatus=$?; builtin wait; sleeps=0 fake_sleep; exit $status`;
     const env = { PATH: path.join(this.#folder, 'no-programs'), REAL_PATH: process.env['PATH'], FAILING: failing };
@@ -88,7 +95,8 @@ export class Machine {
     if (error !== undefined) throw error;
 
     const [calls, errors, faults] = [this.#records('calls'), this.#records('errors'), this.#records('faults')];
-    return { hasSucceeded: status === 0, output: String(stdout) + String(stderr), calls, errors, faults };
+    const output = String(stdout) + String(stderr);
+    return { hasSucceeded: status === 0, output, calls, succeeded: this.#records('succeeded'), errors, faults };
   }
 
   /** The contents of all files, by their paths from the root. */
@@ -116,11 +124,13 @@ export class Machine {
     const env = {
       ...variables,
       ...ofManual,
+      LAST: '1',
+      SURVIVOR: 'quorate-2',
       DATA: path.join(this.root, 'var', 'lib', 'infra1'),
       HOME: cwd,
       ROOT: this.root,
       STATE: this.#state,
-      NOW: String(this.#now),
+      NOW: existsSync(path.join(this.#state, 'later')) ? '1800003600' : '1800000000',
       DEPLOY,
       BACKUP: path.join(this.#folder, 'backup.db'),
       BUCKET: path.join(this.#folder, 'bucket'),

@@ -1,20 +1,23 @@
 /**
  * A block of the manual is a program that people paste into a shell without `set -e`, and paste again when they are
- * unsure. So a failed line must stop its block, and a second paste must lose nothing.
+ * unsure. So a failed line must stop its block, a failed block must stop its procedure, and a second paste
+ * must lose nothing.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { moveAdvice } from '@quorate/cli/etcd-command/move-advice';
 import type { ProcessCluster } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
+import { quorate } from '@quorate/testkit/servers/command-line';
 import { Page } from '../common/example-cluster.js';
 import { startCluster } from '../common/support.js';
-import { ROOT } from '../deploy/tools.js';
+import { DEPLOY, ROOT } from '../deploy/tools.js';
 import { FILLED_IN, OF_MOVE_ADVICE } from './advice.js';
 import { adviceIn, blocksIn, findAdvice, findBlocks, mayDestroy } from './blocks.js';
+import { PROCEDURES } from './procedures.js';
 import { Reader } from './reader.js';
 
 /** Single commands whose whole purpose is to replace something, with what they replace. */
@@ -121,23 +124,53 @@ describe("pasting the manual's commands", { skip }, () => {
     }
   });
 
-  for (const [heading, steps] of [
-    ['One etcd, or a cluster', [4, 5]],
-    ['kubeadm', [4, 5, 6, 7]],
-  ] as const) {
-    it(`after a failed restore, the next steps leave etcd running on its data: ${heading}`, async () => {
-      const page = new Page('moving-from-etcd');
-      const commands = steps.map((step) => page.commands(heading, step)).join('');
-      const { functions = '' } = blocks.find(({ place }) => place.includes('moving-from-etcd')) ?? {};
-      reader.machine.enter('lost');
-      const whole = reader.machine.paste({ commands, functions });
-      assert.ok(whole.hasSucceeded, whole.output);
-
-      const restore = whole.calls.filter((call) => call.includes('snapshot restore'));
-      assert.equal(restore.length, 1);
-      assert.deepEqual(await reader.lossesAfterFailure({ commands, functions }, 'lost', restore), []);
+  for (const [title, procedure] of PROCEDURES) {
+    it(`a procedure destroys nothing after a failed block, or after its end: ${title}`, async () => {
+      assert.deepEqual(await reader.lossesOfProcedure(procedure), []);
     });
   }
+
+  it('an unsafe procedure is found and reported', async () => {
+    const blocks = ['(set -C; quorate export cache/ > cache.jsonl)', 'rm -r node1/former-data'];
+    const losses = await reader.lossesOfProcedure({ world: 'running', blocks, safeguards: [/export/], danger: /^rm/ });
+    assert.deepEqual(losses, [
+      'after the end, it runs: rm -r node1/former-data',
+      'if "quorate export cache/" fails, it runs: rm -r node1/former-data',
+    ]);
+  });
+
+  for (const title of ['the move from etcd', 'the move under kubeadm']) {
+    it(`a procedure refuses the snapshot of an earlier attempt: ${title}`, async () => {
+      const { blocks = [], functions = '' } = PROCEDURES.get(title) ?? {};
+      const { machine } = reader;
+      machine.enter('lost');
+      copyFileSync(path.join(folder, 'backup.db'), path.join(machine.root, 'var/lib/etcd-move/move.db'));
+      assert.equal((await quorate(['put', 'since', 'the attempt', '-e', cluster.member('node1').address])).code, 0);
+
+      const { output } = machine.paste({ commands: blocks.join('\n'), functions });
+      assert.match(output, /move\.db exists already[^]*older than step 2/);
+      for (const name of ['etcd', 'infra1'])
+        assert.ok(existsSync(path.join(machine.root, 'var/lib', name, 'wal/1.log')));
+    });
+  }
+
+  it('the settings for S3 stay as comments when the backup goes to a share', () => {
+    const file = path.join(reader.machine.root, 'etc/quorate/backup.env');
+    reader.machine.enter('stopped');
+    copyFileSync(path.join(DEPLOY, 'systemd/backup.env'), file);
+    const lines = (): string[] => readFileSync(file, 'utf8').split('\n');
+    const before = lines();
+    reader.machine.paste({ commands: new Page('backup').commands('With systemd', 3), functions: '' });
+
+    assert.deepEqual(
+      before.filter((line) => !lines().includes(line) && !lines().includes(`#${line}`)),
+      [],
+    );
+    assert.deepEqual(
+      lines().filter((line) => /^\w+_(?:URL|S3_)/.test(line)),
+      ['QUORATE_BACKUP_URL=file:///mnt/quorate-backup/cluster'],
+    );
+  });
 
   it('repeating the settings of the backup does not take back QUORATE_RESTORE=required', () => {
     const block = { commands: new Page('backup').commands('Turn it on', 2), functions: '' };

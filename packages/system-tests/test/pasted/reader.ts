@@ -6,6 +6,7 @@ import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import type { Block } from './blocks.js';
 import { Machine, type Outcome, WORLDS } from './machine.js';
+import type { Procedure } from './procedures.js';
 
 /** Files that may be replaced: a renewal makes certificates again, and the others are copies or scratch files. */
 const REPLACEABLE = /\.(?:pid|crt|crl|env\.old|new)$|(?<!ca|backup)\.key$|quorate-verify\.service\.d/;
@@ -67,14 +68,57 @@ export class Reader {
       tried.add(course);
 
       losses.push(...(await this.#pasteAgain(block, written)));
-      losses.push(...(await this.lossesAfterFailure(block, world, first.calls)));
+      losses.push(...(await this.#lossesAfterFailure(block, world, first.calls)));
     }
 
     if (tried.size === 0) losses.push(`it succeeds in no situation of worlds.sh${output}`);
     return [...new Set(losses)].map((loss) => loss.replaceAll(this.machine.root, ''));
   }
 
-  async lossesAfterFailure(block: Commands, world: string, calls: readonly string[]): Promise<readonly string[]> {
+  /**
+   * Pastes all blocks of a procedure into one shell, whatever they print: once as they are, and once for each safeguard
+   * with that command failing. After the end, pastes each block again. Returns a sentence for each loss.
+   */
+  async lossesOfProcedure({
+    world,
+    blocks,
+    functions = '',
+    safeguards,
+    danger,
+    mayRepeat,
+  }: Procedure): Promise<readonly string[]> {
+    const whole = { commands: blocks.join('\n'), functions };
+    const isDangerous = (call: string): boolean => danger.test(call);
+    // A later block may go on after a failure, and may try its command, as long as it finds nothing to destroy.
+    const lossesIn = ({ faults, succeeded }: Outcome): readonly string[] => [
+      ...faults.filter((fault) => !fault.startsWith('it goes on with')),
+      ...succeeded.filter(isDangerous).map((call) => `it runs: ${call}`),
+    ];
+
+    await this.#enter(world, whole);
+    const first = this.#paste(whole, isData);
+    assert.ok(first.hasSucceeded && first.succeeded.some(isDangerous), first.output);
+    const losses = [...first.faults];
+
+    this.machine.passTime();
+    this.machine.save('later');
+    for (const commands of mayRepeat ? [] : blocks) {
+      this.machine.enter('later');
+      const again = this.machine.paste({ commands, functions });
+      losses.push(...lossesIn(again).map((loss) => `after the end, ${loss}`));
+    }
+
+    for (const safeguard of safeguards) {
+      const call = first.calls.find((one) => safeguard.test(one)) ?? assert.fail(`no command matches ${safeguard}`);
+      await this.#enter(world, whole);
+      const failed = this.machine.paste(whole, call);
+      assert.ok(failed.calls.includes(call), `the second run lacks ${call}`);
+      losses.push(...lossesIn(failed).map((loss) => `if "${call}" fails, ${loss}`));
+    }
+    return [...new Set(losses)].map((loss) => loss.replaceAll(this.machine.root, ''));
+  }
+
+  async #lossesAfterFailure(block: Commands, world: string, calls: readonly string[]): Promise<readonly string[]> {
     const losses = [];
     for (const call of calls.filter((one) => !NEVER_FAILS.test(one))) {
       await this.#enter(world, block);
@@ -85,7 +129,7 @@ export class Reader {
 
   /** Pastes the block later: as it is, with each command failing, and after an edit of each file that it wrote. */
   async #pasteAgain(block: Commands, written: readonly (readonly [string, string])[]): Promise<readonly string[]> {
-    this.machine.change('time_passes');
+    this.machine.passTime();
     this.machine.save('later');
     await this.#ask('put', 'config/limit', 'newer');
     const files = this.machine.files();
@@ -128,7 +172,7 @@ export class Reader {
   async #enter(world: string, { commands }: Commands): Promise<void> {
     this.machine.enter(world);
     if (/\b(?:del|undo|compact|diff)\b/.test(commands)) await this.#putKeys();
-    if (commands.includes('--offline node')) this.machine.change('make_members_real');
+    if (/--offline (?:node|"\$copy)/.test(commands)) this.machine.change('make_members_real');
     const queue = /quorate queue \w+ (\w+)/.exec(commands)?.[1];
     if (queue === undefined) return;
     for (const id of ['order-7', 'order-8']) await this.#ask('queue', 'add', queue, '1', '--id', id);

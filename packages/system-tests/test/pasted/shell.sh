@@ -6,13 +6,14 @@
 # - `quorate serve`, `quorate member remove`, and kill, wait and sleep for their members, because three real members for each of
 #   hundreds of pastes are too slow. ExampleCluster.paste() pastes such blocks twice at real members, for
 #   operators-year.slow.test.ts and member-differs.slow.test.ts.
+# - `quorate status` while $STATE has the file no-quorum, because the test's cluster keeps its leader. Those tests cover it too.
 # - helm and kubectl, because so is a new release for each paste. Namespace.follow() pastes twice with the real ones, for
 #   chart-kubernetes.slow.test.ts.
 # - systemctl, docker, crictl, npm, quorate-etcd as a service, and the programs for users, groups and mounts, because they would change
 #   the machine that runs the test. No test pastes twice with the real ones.
 # - date and hostname, so that each run is the same. mv and install are real behind a wrapper.
 REAL='awk cat cd chmod cmp cp cut diff etcdctl grep gzip head ln ls mkdir openssl rm rmdir sed sort tail tar tee touch truncate wc'
-STAND_INS='chgrp chown crictl date docker groupadd helm hostname install kill kubectl mountpoint mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
+STAND_INS='chgrp chown crictl date docker groupadd helm hostname install journalctl kill kubectl mountpoint mv npm quorate quorate-etcd sleep systemctl systemd-sysusers wait'
 HARMFUL='^(mv|rm|cp|ln|install|tee|truncate|sed -i|systemctl (stop|restart)|helm (upgrade|rollback|uninstall)|kubectl .*delete'
 HARMFUL+='|docker .*(rm|down|prune|up)|quorate (del|import|compact|undo|[a-z]+ (remove|prune|delete))) '
 
@@ -32,7 +33,8 @@ attempt() {
       if [[ $word = /* && $word != /dev/fd/* && $word != "$ROOT"/* || $word = *../* ]]; then fault "$word is outside the sandbox"; return 1; fi
     done
   fi
-  if declare -F "fake_$1" > /dev/null; then "fake_$1" "${@:2}"; elif [[ " $REAL " = *" $1 "* ]]; then real "$@"; fi && return
+  if declare -F "fake_$1" > /dev/null; then "fake_$1" "${@:2}"; elif [[ " $REAL " = *" $1 "* ]]; then real "$@"; fi &&
+    echo "$*" >> "$STATE/succeeded" && return
   echo "$1" >> "$STATE/errors"
   return 1
 }
@@ -50,7 +52,7 @@ is_in_use() {
 }
 
 fake_date() { echo "$NOW"; }
-fake_hostname() { echo node1; }
+fake_hostname() { echo node3; }
 fake_crictl() { if [[ $1 = ps && -e $ROOT/etc/kubernetes/manifests/${4//[$^]/}.yaml ]]; then echo 1f2e; fi; }
 fake_docker() { echo "output $RANDOM$RANDOM"; }
 
@@ -68,7 +70,13 @@ fake_mv() {
   if is_in_use "$source"; then fault "it moves $source while its member runs"; fi
 }
 
-fake_systemctl() { if [[ $* = 'stop etcd' ]]; then real rm -f "$STATE/running/etcd"; fi; }
+fake_systemctl() {
+  case $* in
+    'stop etcd' | 'stop quorate') real rm -f "$STATE/running/$2" ;;
+    'start quorate' | 'restart quorate') echo "$ROOT/var/lib/quorate/member" > "$STATE/running/quorate" ;;
+    'is-active quorate') if [[ -e $STATE/running/quorate ]]; then echo active; else echo inactive; fi ;;
+  esac
+}
 
 # A member takes a while to exit. The reader has opened a new shell, in which `wait` does not know the members.
 fake_kill() {
@@ -93,6 +101,7 @@ fake_quorate() {
   case "$1 $2" in
     serve*) is_in_use "$directory" || echo "$directory" > "$STATE/running/$BASHPID" ;;
     'member remove') ;;
+    status*) if [[ -e $STATE/no-quorum ]]; then echo 'keep node3: it has the newest log'; else eval "real $QUORATE \"\$@\""; fi ;;
     *) eval "real $QUORATE \"\$@\"" ;;
   esac
 }
@@ -103,32 +112,58 @@ fake_helm() {
   if [[ $1 = rollback ]]; then values=$(< "$STATE/values"); fi
   real cp "$ROOT/kubernetes/values" "$STATE/values"
   echo "$values" > "$ROOT/kubernetes/values"
+  case $* in
+    *replicaCount=0*) : > "$STATE/no-pods" ;;
+    *replicaCount=*) real rm -f "$STATE/no-pods" ;;
+  esac
 }
 
-# An object is the file kubernetes/KIND/NAME. The label for its deletion is in $STATE.
+# An object is the file kubernetes/KIND/NAME. The file labels/LABEL in $STATE lists the objects that have that label.
 fake_kubectl() {
   if [[ $1 = --namespace ]]; then shift 2; fi
-  local word kind object objects=()
+  local word kind object objects=() label fields
   for word in "${@:2}"; do
     case $word in
-      -* | *=* | quorate/*) ;;
+      quorate/*) word=${word#*/} && label=$STATE/labels/${word%%[=-]*} ;;
+      metadata.name*) fields=$word ;;
+      -* | *=*) ;;
       */*) objects+=("$word") ;;
       pvc | pod | job) kind=$word ;;
       *) objects+=("$kind/$word") ;;
     esac
   done
 
+  if [[ $* = *--selector\ quorate/* ]]; then
+    objects=()
+    if [[ -e $label ]]; then mapfile -t objects < "$label"; fi
+  elif [[ $* = *pvc*--selector\ app.* ]]; then
+    objects=(pvc/data-quorate-{0,1,2})
+  fi
+  case $fields in
+    *!=*) mapfile -t objects < <(printf '%s\n' "${objects[@]}" | real grep -vx "pvc/${fields##*=}") ;;
+    *=*) mapfile -t objects < <(printf '%s\n' "${objects[@]}" | real grep -x "pvc/${fields##*=}") ;;
+  esac
+
   case "$*" in
     exec*'snapshot save'*' -') real cat "$BACKUP" ;;
-    exec*' tar '*) real tar -c -C "$ROOT" kubernetes ;;
-    'create -f -') real grep -q . && real mkdir "$STATE/claimed" ;;
+    exec*' tar '*) real tar -c -C "$DATA" wal ;;
+    'create -f -') real grep -q . && (set -C; echo "restored $NOW" > "$ROOT/kubernetes/pvc/data-quorate-0") ;;
+    'create -f deploy/restore.yaml') : > "$ROOT/kubernetes/pod/quorate-restore" && echo pod/quorate-restore >> "$STATE/labels/replace" ;;
     create\ job*) real mkdir "$STATE/${*: -1}" ;;
     wait*quorate-restore) [[ -e $ROOT/kubernetes/pod/quorate-restore ]] ;;
-    label*quorate/discard=*) printf '%s\n' "${objects[@]}" >> "$STATE/marked" ;;
-    delete*--selector\ quorate/discard*)
-      mapfile -t objects < "$STATE/marked" && : > "$STATE/marked"
-      ;&
-    delete*) for object in "${objects[@]}"; do real rm -f "$ROOT/kubernetes/$object"; done ;;
+    wait*.status.replicas*) [[ -e $STATE/no-pods ]] ;;
+    wait*availableReplicas* | wait*Ready=false*) [[ -e $STATE/no-pods || -e $STATE/no-quorum ]] ;;
+    get*--output\ name) printf '%s\n' "${objects[@]}" ;;
+    label*quorate/*=true*) printf '%s\n' "${objects[@]}" >> "$label" ;;
+    label*quorate/*-) : > "$label" ;;
+    delete*) for object in "${objects[@]}"; do delete_object "$object"; done ;;
     *) echo "output $RANDOM$RANDOM" ;;
   esac
+}
+
+# A selector may match nothing, so each deletion gets a record of its own.
+delete_object() {
+  real rm -f "$ROOT/kubernetes/$1"
+  real sed -i "\|^$1$|d" "$STATE"/labels/*
+  echo "deleted $1" >> "$STATE/succeeded"
 }

@@ -14,6 +14,9 @@ test('the runbook for a diverged member can be followed using only the quorate C
   // A check that finds a difference fails, and so does `diff`.
   const alarmStep = (step: number): Promise<string> =>
     cluster.paste(page.commands('The alarm CORRUPT', step), { mayFail: [3, 4, 5].includes(step) });
+  const saveAll = async (): Promise<void> => {
+    assert.match(await alarmStep(1), /(?:^saved [^]*){3}^all are saved/m);
+  };
   const afterRepair = (step: number): Promise<string> => cluster.paste(page.commands('After a repair', step));
   const checkSays = (at: number, text: string): Promise<unknown> =>
     cluster.until(text, async () => {
@@ -42,7 +45,7 @@ test('the runbook for a diverged member can be followed using only the quorate C
 
   await t.test('a diverged member is repaired once the other two members agree on the data', async () => {
     await raiseAlarm();
-    assert.equal((await alarmStep(1)).match(/^saved /gm)?.length, 3);
+    await saveAll();
     await alarmStep(2);
     await checkSays(1, 'node1 has data that differs');
     assert.match(await alarmStep(3), /node1 has data that differs from the majority's/);
@@ -58,12 +61,13 @@ test('the runbook for a diverged member can be followed using only the quorate C
     async () => {
       await raiseAlarm();
       assert.match(await alarmStep(3), /no majority agrees/);
+      await saveAll();
       assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
-      await alarmStep(6);
-      assert.equal((await alarmStep(7)).match(/^renamed /gm)?.length, 2);
-      await alarmStep(8);
-      await checkSays(2, 'has one member');
-      await alarmStep(9);
+
+      const restoring = new Page('restoring');
+      for (const step of [1, 2]) await cluster.paste(restoring.commands('Before any restore', step));
+      await cluster.paste(restoring.commands('Restore a backup file').replace('backup.db', '"$saved/node3.db"'));
+      for (const step of [1, 2]) await cluster.paste(restoring.commands('Start the members', step));
       await areSound();
       assert.equal((await cluster.ask(0, 'put', 'after', 'all')).code, 0);
     },
@@ -79,5 +83,8 @@ test('the runbook for a diverged member can be followed using only the quorate C
       '> {"key":"after","value":"changed"}',
     ]);
   });
-  assert.deepEqual(page.untried, []);
+  assert.deepEqual(
+    page.untried.filter((commands) => !commands.includes('# systemd')),
+    [],
+  );
 });

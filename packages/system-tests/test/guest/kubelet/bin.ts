@@ -10,6 +10,7 @@ import { closeSync, cpSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { shortLived } from '@quorate/testkit';
 import { TOOLS } from '@quorate/testkit/common/tools';
 import { previousRelease, unpack } from '@quorate/testkit/releases/frozen';
 import { ControlPlane } from '../../deploy/control-plane.js';
@@ -60,7 +61,8 @@ async function runInNamespace(folder: string): Promise<void> {
   const previous = previousRelease();
   const plane = new ControlPlane(folder, HOST);
   const machine = new Machine(prepareImage(), folder, LINK);
-  const env = { ...plane.env, VERSION: QUORATE_VERSION, PREVIOUS: previous, PREVIOUS_TAG };
+  const QUORATE = `'${shortLived('quorate').join("' '")}'`;
+  const env = { ...plane.env, VERSION: QUORATE_VERSION, PREVIOUS: previous, PREVIOUS_TAG, QUORATE };
   await timed('The control plane and the node start', async () => {
     makeLink();
     for (const program of NODE_PROGRAMS.map((name) => path.join(TOOLS, name))) {

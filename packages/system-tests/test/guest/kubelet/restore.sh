@@ -1,4 +1,7 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2317,SC2329 # the manual's command calls it
+quorate() { eval "$QUORATE" '"$@"'; }
+
 ## The release runs with TLS and users
 is_installed || install_release
 
@@ -16,16 +19,14 @@ writer_is_exact
 ## The backup replaces all volumes
 kubectl delete pod writer
 file=$(kubectl logs job/backup-now | grep -oE '/backup/quorate-\S+\.db' | tail -n 1)
-sed -i "s|/backup/.*|$file|; s|image: quorate|image: registry.example/quorate|" deploy/restore.yaml
-manual 'In Kubernetes' 1 restoring
-manual 'In Kubernetes' 4 restoring
-manual 'In Kubernetes' 5 restoring
-manual 'In Kubernetes' 6 restoring
+sed -i "s|/backup/quorate-.*|$file|; s|image: quorate|image: registry.example/quorate|" deploy/restore.yaml
+manual 'Restore a backup file in Kubernetes' 1 restoring
+manual 'Restore a backup file in Kubernetes' 2 restoring
+manual 'Restore a backup file in Kubernetes' 3 restoring
 await prints 'Succeeded|Failed' field pod/quorate-restore .status.phase
-manual 'In Kubernetes' 7 restoring
+manual 'Restore a backup file in Kubernetes' 4 restoring
 prints 'restored /backup/.* into /data/member' kubectl logs quorate-restore
-manual 'In Kubernetes' 8 restoring
-manual 'In Kubernetes' 9 restoring
+manual 'Restore a backup file in Kubernetes' 5 restoring
 settles_at 3
 start_writer
 restored=$(($(head -n 1 counts) - 1))
