@@ -7,6 +7,7 @@ import { isFileManagerFile } from '@quorate/io/node';
 import { readBackupState, readDirectoryState } from '@quorate/member/starting';
 import { printable } from '@quorate/server/common';
 import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
+import { SYSTEM } from '@quorate/state-machine';
 import type { PageCopy } from '@quorate/ui/protocol/session';
 import { IDENTITY_FILE, WAL_DIRECTORY, WalError } from '@quorate/wal';
 import { type OpenedBackup, withBackup } from '../backup/opened-backup.js';
@@ -34,12 +35,17 @@ const ETCD_MAY_LAG =
   "etcd's log is ahead of its database or cannot be read, as after a crash, so the last writes may be missing.";
 const NOT_LISTED =
   'This member has only just joined its cluster, or has left it, so its data may be missing or incomplete.';
+const HAD_ALARM = 'The alarm CORRUPT was on, so the data may be wrong.';
 
 export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
   letSmallHeapGrow();
-  const { state, kind, caveat, clusterId } = await load(io, path).catch((error: unknown) => {
+  const loaded = await load(io, path).catch((error: unknown) => {
     throw error instanceof CliFailure ? error : failureOf(path, error);
   });
+
+  const { state, kind, clusterId } = loaded;
+  const hadAlarm = endCorruptAlarm(state);
+  const caveat = hadAlarm ? `${HAD_ALARM} ${loaded.caveat ?? ''}`.trim() : loaded.caveat;
 
   const { revision, dates } = state.store;
   const writtenMs = dates.dateOf(revision);
@@ -47,6 +53,18 @@ export async function loadCopy(io: CliIo, path: string): Promise<LoadedCopy> {
   const time = writtenMs === undefined ? '' : `, last written at ${formatLocalTime(writtenMs)}`;
   io.err(`quorate: read ${source}: revision ${revision}${time}${caveat === undefined ? '' : `. ${caveat}`}\n`);
   return { state, clusterId, about: { source, revision, writtenMs, caveat } };
+}
+
+/**
+ * Ends the alarm in the copy, and returns whether it was on. The alarm refuses every read, but an operator must read
+ * the members' files to find out which one is right.
+ */
+function endCorruptAlarm({ store }: State): boolean {
+  const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
+  for (const alarm of alarms) {
+    store.apply({ operation: { kind: 'alarm', action: 'deactivate', ...alarm }, limits: undefined, author: SYSTEM });
+  }
+  return alarms.length > 0;
 }
 
 async function load(io: CliIo, path: string): Promise<Loaded> {

@@ -62,7 +62,9 @@ test('the runbook for a diverged member can be followed using only the quorate C
       await raiseAlarm();
       assert.match(await alarmStep(3), /no majority agrees/);
       await saveAll();
-      assert.equal((await alarmStep(5)).match(/^< .*flipped/gm)?.length, 2);
+      const differences = await alarmStep(5);
+      assert.equal(differences.match(/^< .*flipped/gm)?.length, 2, differences);
+      assert.match(differences, /The alarm CORRUPT was on/);
 
       const restoring = new Page('restoring');
       for (const step of [1, 2]) await cluster.paste(restoring.commands('Before any restore', step));
