@@ -86,8 +86,9 @@ export class Machine {
       .replace(moment('backup restore'), ' --latest')
       .replace(' --full NAME', '')
       .replace(/\{1\.\.\d{3,}\}/g, '{1..3}');
-    for (const name of ['calls', 'succeeded', 'errors', 'faults', 'failed'])
+    for (const name of ['calls', 'succeeded', 'errors', 'faults', 'failed']) {
       rmSync(path.join(this.#state, name), { force: true });
+    }
 
     const script = `. '${SCRIPTS}/shell.sh'\n${local}\nstatus=$?; builtin wait; sleeps=0 fake_sleep; exit $status`;
     const env = { PATH: path.join(this.#folder, 'no-programs'), REAL_PATH: process.env['PATH'], FAILING: failing };

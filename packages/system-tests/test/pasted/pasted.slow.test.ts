@@ -149,8 +149,9 @@ describe("pasting the manual's commands", { skip }, () => {
 
       const { output } = machine.paste({ commands: blocks.join('\n'), functions });
       assert.match(output, /move\.db exists already[^]*older than step 2/);
-      for (const name of ['etcd', 'infra1'])
+      for (const name of ['etcd', 'infra1']) {
         assert.ok(existsSync(path.join(machine.root, 'var/lib', name, 'wal/1.log')));
+      }
     });
   }
 

@@ -10,7 +10,7 @@ export interface Procedure {
   readonly functions?: string;
   /** The commands that must all succeed before `danger` may. */
   readonly safeguards: readonly RegExp[];
-  /** The commands that destroy something. shell.sh reports the deletion of an object of Kubernetes as `deleted KIND/NAME`. */
+  /** The commands that destroy something. For an object of Kubernetes, shell.sh reports `deleted KIND/NAME`. */
   readonly danger: RegExp;
   /** Whether the reader is meant to repeat the blocks, each of which then saves the data again. */
   readonly mayRepeat?: true;

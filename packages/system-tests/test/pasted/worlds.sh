@@ -91,6 +91,8 @@ moving() {
 
 moved() {
   moving
+  # The data directory of the systemd unit is out of the way of a restore.
+  rm -r "$ROOT/var/lib/quorate/member"
   for directory in "$DATA" "$ROOT/var/lib/etcd"; do mv "$directory" "$directory.before-quorate" && mv "$directory.new-$LAST" "$directory"; done
 }
 
