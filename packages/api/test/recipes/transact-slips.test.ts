@@ -66,6 +66,8 @@ const REFUSED: readonly (readonly [RegExp, Work])[] = [
     /put would be lost/,
     (tx, _, sum) => Promise.all([tx.range(), tx.get(sum)].map((read) => read.then(() => tx.put(sum, 1)))),
   ],
+  [/put would be lost/, async (tx, _, sum) => [await tx.get(sum), await tx.update(sum, added), tx.put(sum, 1)]],
+  [/put would be lost/, async (tx, _, sum) => [await tx.range(), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)]],
   [/make it permanent/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
   [/make it permanent/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
   [
@@ -81,10 +83,8 @@ test("a put that would lose another put or a key's expiry is refused", async () 
   for (const [message, work] of REFUSED) await assert.rejects(warningsOf(work), { kind: 'invalid', message });
 });
 
-test('one step may read a key twice, and then put it twice', async () => {
+test('a key may be put twice after one read, or with the same object', async () => {
   for (const work of [
-    async (tx, _, sum) => (await tx.get(sum)) + Number(tx.put(sum, 1 + (await tx.update(sum, added)))),
-    async (tx, _, sum) => [await tx.range(), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)],
     async (tx, _, sum) => [await tx.update(sum, added), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)],
     async (tx, store) => {
       const cart = store.value('slips/cart').json<number[]>({ initial: [] });

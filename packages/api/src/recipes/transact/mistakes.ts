@@ -38,17 +38,15 @@ export function allowAnyPut(store: BasicStore): void {
   unchecked.add(BasicStore.backendOf(store));
 }
 
-/** A read of one key or a range. Its start and end are counts of the attempt's earlier starts and puts. */
-export interface NotedRead {
-  readonly kind: 'get' | 'update' | 'range';
-  readonly start: number;
-  end: number;
-  span?: KeySpan;
+/** A read of a range. `time` counts the attempt's earlier reads and puts. */
+export interface NotedRange {
+  readonly time: number;
+  span: KeySpan;
 }
 
 interface KeyUsage {
-  /** The reads of the key alone, since the put before the last one. */
-  reads: NotedRead[];
+  /** The times of the reads of the key alone, since the put before the last one. */
+  reads: number[];
   /** The times of the last two puts. */
   puts: readonly [earlier: number, last: number];
   /** The value that the last put was given. */
@@ -64,23 +62,22 @@ export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();
   /** The ranges that were read. A range also reads its missing keys: two steps may count the keys, and add the next. */
-  readonly #ranges: NotedRead[] = [];
+  readonly #ranges: NotedRange[] = [];
   #time = 0;
 
   constructor(backend: Backend) {
     this.#backend = backend;
   }
 
-  /** Notes the start of a read. The caller narrows a range's span if a limit has ended the read early. */
-  noteRead(kind: NotedRead['kind'], target: string | KeySpan): NotedRead {
-    const read: NotedRead = { kind, start: ++this.#time, end: Infinity };
-    if (typeof target === 'string') this.#useOf(target).reads.push(read);
-    else this.#ranges.push(Object.assign(read, { span: target }));
-    return read;
+  noteRead(id: string): void {
+    this.#useOf(id).reads.push(++this.#time);
   }
 
-  noteEnd(read: NotedRead): void {
-    read.end = this.#time;
+  /** The caller narrows the span if a limit has ended the read early. */
+  noteRange(span: KeySpan): NotedRange {
+    const read = { time: ++this.#time, span };
+    this.#ranges.push(read);
+    return read;
   }
 
   noteFound(id: string, found: KeyValue | undefined, isGuarded: boolean): void {
@@ -105,26 +102,22 @@ export class KeyUses {
     if (use.isGuarded === false) warnOnce(this.#backend, 'unguarded', id);
 
     if (settings.keepLease !== true) use.expires = settings.ttlMs !== undefined || (settings.lease ?? 0n) !== 0n;
-    use.reads = use.reads.filter(({ start }) => start > use.puts[1]);
+    use.reads = use.reads.filter((time) => time > use.puts[1]);
     use.given = given;
     use.puts = [use.puts[1], ++this.#time];
   }
 
   /**
-   * Two steps that have both read a key before the first put overwrite each other. Different kinds of read, one after
-   * the other, are one step: it finds a key in a range and gets it, or gets a key and updates it.
+   * Two steps that have both read a key before the first put overwrite each other. Only the order of the calls counts,
+   * and not when a read returns.
    */
   #checkSecondPut(id: string, { reads, puts: [earlier, last] }: KeyUsage): void {
-    const recent = this.#ranges.slice(this.#ranges.findLastIndex(({ start }) => start < earlier) + 1);
-    const all = [...reads, ...recent.filter(({ span }) => span !== undefined && contains(span, id))];
-    if (all.some(({ start }) => start > last)) return;
-
-    all.sort((one, other) => one.start - other.start);
-    const isInTurn = all.every(({ start }, at) => start > (all[at - 1]?.end ?? 0));
-    if (isInTurn && new Set(all.map(({ kind }) => kind)).size === all.length) return;
+    const recent = this.#ranges.slice(this.#ranges.findLastIndex(({ time }) => time < earlier) + 1);
+    const all = [...reads, ...recent.filter(({ span }) => contains(span, id)).map(({ time }) => time)];
+    if (all.length < 2 || all.some((time) => time > last)) return;
     throw invalid(
       `${textOfId(id)} is read twice and then put twice, so the first put would be lost: ` +
-        'use tx.update(), which is safe in Promise.all(), or read the key once before each put',
+        'use tx.update() for each write, which is safe in Promise.all(), or read the key again before the second put',
     );
   }
 

@@ -218,7 +218,7 @@ export class Tx {
   async #update(typed: ValueParts, change: (old: unknown) => unknown, given: TxPutOptions): Promise<unknown> {
     const { key } = typed;
     const [own] = this.#writes.seenBy({ key });
-    const [found] = (await this.#getMany([key], {}, 'update')) as (KeyValue | undefined)[];
+    const [found] = (await this.#getMany([key], {})) as (KeyValue | undefined)[];
 
     const { next, written } = await typed.changed(found, (old) => {
       this.#updatingKeyId = keyIdOf(key);
@@ -258,19 +258,15 @@ export class Tx {
     return checks.bytes('value', encoded);
   }
 
-  async #getMany(
-    targets: readonly unknown[],
-    { guard = true }: TxReadOptions,
-    kind: 'get' | 'update' = 'get',
-  ): Promise<unknown[]> {
+  async #getMany(targets: readonly unknown[], { guard = true }: TxReadOptions): Promise<unknown[]> {
     if (!Array.isArray(targets)) throw checks.invalidValue('keys', targets, 'a list of keys');
     const wanted = Array.from(targets, (target) => {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
       const id = keyIdOf(key);
-      const read = this.#uses.noteRead(kind, id);
+      this.#uses.noteRead(id);
       // The empty key never exists, like a deleted one.
-      return { typed, key, id, read, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
+      return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
 
     const stored = await this.#reads.keys(
@@ -280,8 +276,7 @@ export class Tx {
 
     const results: unknown[] = [];
     let next = 0;
-    for (const { typed, id, read, write } of wanted) {
-      this.#uses.noteEnd(read);
+    for (const { typed, id, write } of wanted) {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
       this.#uses.noteFound(id, found, guard);
       if (typed?.checkRewrite !== undefined) this.#typedReads.set(id, found);
@@ -293,11 +288,10 @@ export class Tx {
   async #readPage(range: KeyRange, page: RangePageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
-    const noted = this.#uses.noteRead('range', spanOf(range));
+    const noted = this.#uses.noteRange(spanOf(range));
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
 
-    this.#uses.noteEnd(noted);
     const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [keyIdOf(found.key), found]));
     for (const write of writes) merged.set(keyIdOf(write.key), await keyValueOf(write, keysOnly));
     const ids = [...merged.keys()].toSorted();
