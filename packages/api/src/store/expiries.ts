@@ -8,12 +8,11 @@
 import type { CallOptions } from '../arguments/call-options.js';
 import { shareDeadline } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
-import { keyIdOf, octets } from '../common/octets.js';
+import { octets } from '../common/octets.js';
 import type { Backend, Operation, TxnResult } from './backend.js';
 import { Extension } from './extension.js';
 import { grantingFromReserve, retryOnNoSpace } from './no-space.js';
 import { op, when } from './operations.js';
-import { TxnBatcher } from './txn-batcher.js';
 
 /** A key below this prefix has the permissions of the rest of its name, and no watch of the program's keys sees it. */
 const CARRIER_PREFIX = octets('quorate/limits/');
@@ -23,12 +22,10 @@ type IfExists = (success: Operation[], failure?: Operation[]) => Promise<TxnResu
 export class Expiries {
   readonly #backend: Backend;
   readonly #extension: Extension;
-  readonly #batcher: TxnBatcher;
 
   constructor(backend: Backend) {
     this.#backend = backend;
     this.#extension = new Extension(backend.clock);
-    this.#batcher = new TxnBatcher(backend, backend.closed);
   }
 
   async set(key: Uint8Array, ttlMs: number, call: CallOptions): Promise<boolean> {
@@ -36,11 +33,7 @@ export class Expiries {
     const remaining = shareDeadline(clock, call);
     const ifExists: IfExists = (success, failure = []) => {
       const request = { compare: [when.exists(key)], success, failure };
-      // The carriers of one transaction would share a lease, so only the moves go together.
-      const isMove = failure.length > 0;
-      const sent = isMove
-        ? this.#batcher.txn(keyIdOf(key), request, remaining())
-        : this.#backend.txn(request, remaining());
+      const sent = this.#backend.txn(request, remaining());
       // An expiry frees space, so it may use the reserve of a full store.
       const withReserve = (): Promise<TxnResult> => this.#backend.txn({ ...request, useReserve: true }, remaining());
       return ttlMs === Infinity ? sent : sent.catch(retryOnNoSpace(withReserve));
