@@ -1,8 +1,8 @@
 /**
  * Lets all readers of one key at one store share a watch. A server may follow a key for each of thousands of requests.
  *
- * The watch keeps its latest batches, and each reader has a position among them. The fastest reader pulls the next
- * batch. A reader that falls behind the kept batches moves to another watch, which reads the store's history.
+ * The watch keeps its latest batches, and each reader has a position among them. It reads a little ahead of its fastest
+ * reader. A reader that falls behind the kept batches moves to another watch, which reads the store's history.
  */
 import { keyIdOf } from '../common/octets.js';
 import { onAbort } from '../common/signals.js';
@@ -87,6 +87,8 @@ class SharedWatch {
   firstRevision: number;
   readonly #kept: KeptBatch[] = [];
   #keptBytes = 0;
+  /** Size of the batches that have arrived since a reader last waited for one. */
+  #unreadBytes = 0;
   /** The callbacks that wake the readers. */
   readonly #readers = new Set<() => void>();
   readonly #watch: StoreWatch;
@@ -102,9 +104,12 @@ class SharedWatch {
     this.#batches = this.#watch.batches();
   }
 
-  /** A watch that waits for no batch may have old ones unread, even of a cluster that a restore has replaced. */
+  /**
+   * A watch that waits for no batch may have old ones unread. After an outage, its batches may be those of a cluster
+   * that has been replaced.
+   */
   mayStartAt(revision: number): boolean {
-    return this.#isPulling && revision >= this.firstRevision;
+    return this.#isPulling && !this.#isInDoubt && revision >= this.firstRevision;
   }
 
   join(reader: () => void): void {
@@ -128,6 +133,7 @@ class SharedWatch {
       if ('error' in this.#end) throw this.#end.error;
       return false;
     }
+    this.#unreadBytes = 0;
     if (!this.#isPulling) void this.#read();
     return true;
   }
@@ -143,6 +149,12 @@ class SharedWatch {
     }
     this.#isPulling = false;
     for (const wake of this.#readers) wake();
+    // New readers can then join while all others are busy.
+    if (this.#end === undefined && 2 * this.#unreadBytes < this.#keptBytesMax) void this.#read();
+  }
+
+  get #keptBytesMax(): number {
+    return Math.min(KEPT_BYTES_MAX, READER_BYTES_MAX * (this.#readers.size - 1));
   }
 
   #keep(batch: WatchBatch): void {
@@ -152,10 +164,10 @@ class SharedWatch {
     );
     this.#kept.push({ ...batch, isInDoubt: this.#isInDoubt, bytes });
     this.#keptBytes += bytes;
+    this.#unreadBytes += bytes;
     this.#isInDoubt = false;
 
-    const bytesMax = Math.min(KEPT_BYTES_MAX, READER_BYTES_MAX * (this.#readers.size - 1));
-    while (this.#keptBytes > bytesMax && this.#kept.length > 1) {
+    while (this.#keptBytes > this.#keptBytesMax && this.#kept.length > 1) {
       const oldest = this.#kept.shift() as KeptBatch;
       this.#keptBytes -= oldest.bytes;
       this.firstRevision = oldest.revision + 1;

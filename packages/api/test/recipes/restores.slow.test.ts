@@ -68,6 +68,33 @@ for (const [name, open] of Object.entries(CLIENTS)) {
     assert.deepEqual(done, ['before', 'after']);
   });
 
+  test(`a new follow() yields no value of the cluster before a restore (${name})`, async (t) => {
+    const { address, restored, restore } = await twoClusters(t);
+    await using store = await open(address);
+    const text = store.value('text').text({ initial: '' });
+    const follow = (): string[] => {
+      const seen: string[] = [];
+      void (async () => {
+        for await (const value of text.follow()) seen.push(value);
+      })();
+      return seen;
+    };
+    const earlier = [follow(), follow()];
+    for (const value of ['lost 1', 'lost 2', 'lost 3']) {
+      await text.put(value);
+      await waitUntil(() => earlier.every((seen) => seen.includes(value)), 'the loops have the value');
+    }
+
+    await restored.put('text', 'new 1');
+    restore();
+    await waitUntil(async () => (await text.get()) === 'new 1', 'the client reaches the new cluster');
+    const later = follow();
+    await waitUntil(() => later.length > 0, 'the loop has begun');
+    await restored.put('text', 'new 2');
+    await waitUntil(() => later.includes('new 2'), 'the loop has the next value');
+    assert.deepEqual(later, ['new 1', 'new 2']);
+  });
+
   test(`a watch fails in a store that was emptied and refilled beyond its revision (${name})`, async (t) => {
     const { address, restored, restore } = await twoClusters(t, (door) => door);
     await using store = await open(address);

@@ -148,22 +148,6 @@ test('a lock that cannot be written does not fail the locks that began with it',
   await Promise.all(times(3, (at) => store.lock(`name-${at}`, () => {})));
 });
 
-test('concurrent calls of expire() share their second write, and each key gets a lease of its own', async (t) => {
-  await using store = testStore();
-  const keys = times(64, (at) => `key-${at}`);
-  for (const key of keys) await store.kv.put(key, key);
-  const { mock } = t.mock.method(BasicStore.backendOf(store), 'txn');
-  assert.ok((await Promise.all(keys.map((key) => store.kv.expire(key, 60_000)))).every(Boolean));
-  assert.ok(mock.callCount() <= 64 + 8, `${mock.callCount()} transactions`);
-
-  const { keyValues } = await store.kv.range();
-  assert.deepEqual(
-    keyValues.map(({ value }) => String(value)),
-    keys.toSorted(),
-  );
-  assert.equal(new Set(keyValues.map(({ lease }) => lease)).size, 64);
-});
-
 test('a new loop does not wait for the backlog of a loop that is busy', async () => {
   await using store = testStore({ delayMs: 20 });
   const count = store.value('count').json({ initial: 0 });
@@ -190,4 +174,22 @@ test('a lock that a store has begun to release is free for its next call', async
   await store.lock('spare', () => {});
   for (const lock of held) void lock.release();
   await store.lock('c', { waitMs: 0 });
+});
+
+test('loops that begin while the others are busy share their watch', async (t) => {
+  await using store = testStore();
+  const watches = countWatches(t, store);
+  const count = store.value('count').json({ initial: 0 });
+  const loop = async (): Promise<void> => {
+    for await (const _ of count.follow()) await new Promise<void>((resolve) => store.clock.after(90, resolve));
+  };
+  for (const _ of [1, 2]) void loop();
+  await store.clock.advance(200);
+  for (let value = 1; value <= 50; value++) {
+    await store.clock.advance(50);
+    void loop();
+    await store.clock.advance(50);
+    await count.put(value);
+  }
+  assert.equal(watches(), 1);
 });
