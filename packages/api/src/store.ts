@@ -87,7 +87,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Runs `work` as a serializable transaction, and returns its result. `work` sees one revision and its own writes,
+   * Runs `work` as an isolated transaction, and returns its result. `work` sees one revision and its own writes,
    * which are applied together when it returns. If another write has changed what it read, `work` runs again, so it
    * must have no other effects. If it throws, nothing is written. `work` and its helpers must use the store only
    * through `tx`.
