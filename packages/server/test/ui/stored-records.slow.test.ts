@@ -103,10 +103,10 @@ test('listings tolerate invalid queue names and malformed worker and job records
 test('listing jobs fails when the stored records are too large to show', async (t) => {
   const { store, page } = await runPage(t);
   await store.queue('q').add(0);
-  for (let id = 0; id < 5; id += 1) await store.kv.put(`q/claims/${id}`, HEAVY);
-  const refusal = await page.call('jobs', { queue: 'q', state: 'waiting' }).catch(String);
+  for (let id = 0; id < 5; id += 1) await store.kv.put(`q/delays/${id}`, HEAVY);
+  const refusal = await page.call('jobs', { queue: 'q', state: 'delayed' }).catch(String);
   assert.match(refusal, /too large to show; the limit is/);
-  assert.equal((await page.call('queues')).rows[0].running, 5);
+  assert.equal((await page.call('queues')).rows[0].delayed, 5);
 });
 
 test('the queue list flags a queue whose job ids are too long', async (t) => {

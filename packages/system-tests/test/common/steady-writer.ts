@@ -1,7 +1,7 @@
 /** A client that keeps writing new keys, and remembers which writes were acknowledged. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Client } from '@quorate/client';
+import type { Client, Store } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
 import { storeOf } from '@quorate/testkit/common/store-of';
 
@@ -24,17 +24,17 @@ export class SteadyWriter {
    * `idlePauseMs` is the pause while nobody waits in goesOn(). A long one keeps the CPU time of a test low on a slow
    * machine.
    */
-  constructor(client: Client, prefix: string, idlePauseMs: number = PAUSE_MS, deadlineMs = 3_000) {
+  constructor(store: Store, prefix: string, idlePauseMs: number = PAUSE_MS, deadlineMs = 3_000) {
     this.#prefix = prefix;
     this.#idlePauseMs = idlePauseMs;
-    this.#running = this.#write(client, deadlineMs);
+    this.#running = this.#write(store, deadlineMs);
   }
 
-  async #write(client: Client, deadlineMs: number): Promise<void> {
+  async #write(store: Store, deadlineMs: number): Promise<void> {
     for (let number = 0; !this.#isStopping; number += 1) {
       const key = `${this.#prefix}${number}`;
       try {
-        await storeOf(client).kv.put(key, key, { deadlineMs });
+        await store.kv.put(key, key, { deadlineMs });
         this.acknowledged.push(key);
       } catch (error) {
         this.errors.push(error);

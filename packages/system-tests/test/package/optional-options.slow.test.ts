@@ -15,7 +15,7 @@ import { compiler, isPublic, loadDeclarations } from './exported-results.js';
  * types would break the programs that read them.
  */
 const RECORDS = [
-  /^(core|store|server\/(config|etcd|tls)|simulator\/world)\//,
+  /^(replica|state-machine|server\/(config|etcd|tls)|simulator\/world)\//,
   // The server derives this partial copy of the options from etcd's flags.
   / OpenOptions\.dir$/,
   /\/backend\.d\.ts /,
@@ -24,7 +24,7 @@ const RECORDS = [
 /** The bounds of a selection of keys. An undefined one, as after a typo, would select too many keys. */
 const SELECTIONS = / (AuthKeys|KeySelection|SelectionOptions|RangeOptions)\.(key|prefix|from|to)$/;
 /** Interfaces whose optional fields are parts of an implementation. */
-const IMPLEMENTED = / (ActivityClock\.|CliIo\.|Cluster\.check|MachineUnderTest\.|NetworkInput\.|ServerModules\.)/;
+const IMPLEMENTED = / (ActivityClock\.|Cluster\.check|MachineUnderTest\.|NetworkInput\.|ServerModules\.)/;
 
 /** Returns the optional fields, in all that a program can pass to the entry points, that refuse `undefined`. */
 function fieldsRefusingUndefined(dist: string): string[] {

@@ -122,7 +122,7 @@ describe('recovery after losing every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     const lease = await old.leases.grant({ ttlMs: HOUR_MS });
     await old.kv.put('app/held', 'x', { lease: lease.id });
     await old.queue('app/mail').add('hello');
-    const writer = new SteadyWriter(old.client, 'app/load/');
+    const writer = new SteadyWriter(old, 'app/load/');
     await writer.goesOn();
     const uploaded = [...writer.acknowledged];
     await uploadAll();

@@ -78,7 +78,7 @@ describe('repair of corrupted data', () => {
     for (const member of cluster.members) member.start();
     await voters();
     await storeOf(clientOf(...cluster.members)).kv.put('flipped', VALUE);
-    writer = new SteadyWriter(clientOf(...cluster.members), 'app/', WRITE_PAUSE_MS);
+    writer = new SteadyWriter(storeOf(clientOf(...cluster.members)), 'app/', WRITE_PAUSE_MS);
     // Damage is told from a torn write by the frames after it, so each log must go on after the value.
     await writer.goesOn();
     for (const member of cluster.members) {

@@ -183,7 +183,7 @@ describe(`rolling upgrade from the previous release (${PREVIOUS})`, () => {
     const handled: string[] = [];
     for (const open of [await programs.connectOf(PREVIOUS), connect]) {
       const store = await open({ endpoints: cluster.members.map(urlOf), tls: tls('app'), auth: APP_USER });
-      writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS, PATIENCE_MS));
+      writers.push(new SteadyWriter(store, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS, PATIENCE_MS));
       const patient = { increment: (key: string) => store.kv.increment(key, { deadlineMs: PATIENCE_MS }) };
       counters.push(new Counters(patient, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
       queues.push(new BusyQueue(store, `app/orders/${stores.length}/`, handled));

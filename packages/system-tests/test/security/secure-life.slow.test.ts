@@ -153,7 +153,10 @@ describe('cluster lifecycle with security enabled', () => {
     await auth.grantPermission('app', 'readwrite', { prefix: 'app/' });
     await auth.addUser('app', 'the password of app');
     await auth.grantRole('app', 'app');
-    writer = new SteadyWriter(clientOf(cluster.members, { user: 'app', password: 'the password of app' }), 'app/');
+    writer = new SteadyWriter(
+      storeOf(clientOf(cluster.members, { user: 'app', password: 'the password of app' })),
+      'app/',
+    );
     await isSound('node1', 'node2', 'node3');
   });
 
@@ -210,7 +213,10 @@ describe('cluster lifecycle with security enabled', () => {
     await command('snapshot', 'restore', backup, '--data-dir', first.dataDirectory, '--name', first.name, ...peer);
     await start(first, second, third);
     assert.deepEqual(await writer.missingAt(clientOf([third]), saved), []);
-    writer = new SteadyWriter(clientOf([first, second], { user: 'app', password: 'the password of app' }), 'app/new/');
+    writer = new SteadyWriter(
+      storeOf(clientOf([first, second], { user: 'app', password: 'the password of app' })),
+      'app/new/',
+    );
     await isSound('node1', 'node2', 'node3');
     assert.deepEqual(await clientOf([first]).auth.users(), ['app', 'root']);
     assert.equal(await storeOf(clientOf([first])).kv.get('intruder'), undefined);
