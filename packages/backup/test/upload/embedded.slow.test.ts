@@ -100,7 +100,7 @@ test('an unwritable bucket causes a warning and does not make close() hang', asy
 test('invalid backup options make open() fail with a reason that reveals no secrets', async (t) => {
   const { root, backup } = setUp(t);
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/memberList$/],
+    [{ url: 's3://user:secret@bucket' }, /backup\.url must be s3:\/\/bucket\/prefix or file:\/\/\/directory$/],
     [{ url: 's3://bucket' }, /backup\.keyFile must be the path of a key file, or 'none'/],
     [{ url: backup.url }, /backup\.keyFile must be the path of a key file, or 'none'/],
     [{ ...backup, keepMs: 1 }, /backup\.keepMs is 1; expected/],

@@ -175,7 +175,8 @@ describe('per-user leases', () => {
     as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
     const keys = [...timed(999).map(({ key }) => key), 'x'];
     const puts = keys.map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
-    as(cluster, 'anna', [grant(1n), txn([], puts)]);
+    as(cluster, 'anna', [grant(1n)]);
+    assert.deepEqual(as(cluster, 'anna', [txn([], puts)]), ['txn']);
     const { state } = cluster.theLeader.replica ?? assert.fail();
     const { workBytes } = state;
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
@@ -199,7 +200,8 @@ describe('per-user leases', () => {
       as(cluster, 'root', [
         { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write', key, rangeEnd: 'y' },
       ]);
-      as(cluster, 'anna', [grant(1n), txn([], [...puts, leased('x')])]);
+      as(cluster, 'anna', [grant(1n)]);
+      assert.deepEqual(as(cluster, 'anna', [txn([], [...puts, leased('x')])]), ['txn']);
       const { state } = cluster.theLeader.replica ?? assert.fail();
       const { workBytes } = state;
       assert.deepEqual(as(cluster, 'anna', [txn([], puts.slice(0, 100))]), ['txn']);
