@@ -50,6 +50,10 @@ export class WriteBatcher<Item, Result> {
     });
   }
 
+  isWaiting(key: unknown): boolean {
+    return this.#pending.has(key);
+  }
+
   /** Sends the waiting writes. Call this before a write that must not overtake them. */
   flush(): void {
     if (this.#pending.size === 0) return;

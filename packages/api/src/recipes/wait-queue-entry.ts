@@ -203,7 +203,7 @@ export class WaitQueueEntry {
       const deletion = [{ requestDeleteRange: { key: this.#keyBytes } }];
       const success = isExposed ? [{ requestRange: { key: this.#keyBytes } }] : deletion;
       const { succeeded, results } = await lease.unlessLost(
-        batchersOf(store).releases.txn(this.key, { compare, success }, NO_LIMIT),
+        batchersOf(store).releases.txn(this.name, { compare, success }, NO_LIMIT),
       );
       // The application may have taken the key off its lease, as kv.expire() does. The revocation would then miss it.
       if (results[0]?.kind === 'range' && results[0].keyValues[0]?.lease !== lease.granted.id) {

@@ -236,7 +236,7 @@ async function writeEntry(
     const call = signal === store.closing ? {} : { signal };
     const { joins, releases } = batchersOf(store);
     // A lock that this store has just released must be free.
-    releases.flush();
+    releases.flush(name);
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
     const request = joins.txn(name, { compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);

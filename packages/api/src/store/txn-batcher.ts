@@ -22,13 +22,13 @@ export class TxnBatcher {
   /** Transactions with the same `subject` get different revisions. */
   txn(subject: string, request: Request, call: CallOptions): Promise<TxnResult> {
     if (mayBatch(call) && !isInTransactionScope()) return this.#batcher.add(request, subject);
-    this.flush();
+    this.#batcher.flush();
     return this.#backend.txn(request, call);
   }
 
-  /** Sends the waiting transactions. Call this before a write that must not overtake them. */
-  flush(): void {
-    this.#batcher.flush();
+  /** Sends a waiting transaction with this subject. Call this before a write that must not overtake it. */
+  flush(subject: string): void {
+    if (this.#batcher.isWaiting(subject)) this.#batcher.flush();
   }
 
   async #send(requests: readonly Request[]): Promise<readonly TxnResult[]> {
