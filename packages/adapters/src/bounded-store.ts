@@ -13,7 +13,7 @@ export class BoundedStore extends PrefixedStore {
   }
 
   protected override async read(key: string): Promise<Buffer | undefined> {
-    return await this.#entriesIn(await this.store).get(key, undefined, this.reads);
+    return await this.#entriesIn(await this.store).get(key, this.reads);
   }
 
   override set(key: string, value: Bytes, ttlMs: number = Infinity): Promise<unknown> {

@@ -99,8 +99,8 @@ export class BoundedEntries {
     this.#halfBytes = Math.floor(bytesMax / 2) - this.#sizeOf('', '');
   }
 
-  async get(key: string, call?: CallOptions, kv: Pick<Kv, 'getMany'> = this.#store.kv): Promise<Buffer | undefined> {
-    return this.#valueIn(await kv.getMany(this.#inBothHalves('value', key), call));
+  async get(key: string, reads: Pick<Kv, 'getMany'>): Promise<Buffer | undefined> {
+    return this.#valueIn(await reads.getMany(this.#inBothHalves('value', key)));
   }
 
   /**
