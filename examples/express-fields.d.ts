@@ -4,6 +4,7 @@ export type User = { role: string };
 declare module 'express-session' {
   interface SessionData {
     visits: number;
+    login: { user: string; logouts: number };
   }
 }
 

@@ -1,22 +1,25 @@
-import { open } from 'quorate';
+import express from 'express';
+import { open, StoreError } from 'quorate';
 
 const store = await open({ dir: './data' });
-const balance = store.value('shop/balance').json({ initial: 1_000 });
+const app = express().use(express.json());
 
-// `key` is the request's Idempotency-Key header.
-function pay(user, key, body) {
-  if (!key) throw new Error('the header Idempotency-Key is missing'); // all such payments would share one id
-  const once = { id: `shop/pay/${user}/${key}`, keepMs: 24 * 3_600_000, input: body };
-  return store.transact(
-    async (tx) => ({ left: await tx.update(balance, (old) => old - body.cents) }),
-    { once },
-  );
-}
+app.post('/deposits', async (request, response) => {
+  const user = 'ada'; // from your login
+  const key = request.get('Idempotency-Key');
+  const cents = request.body?.cents;
+  // Requests without a key would all share one id.
+  if (!key || !Number.isSafeInteger(cents) || cents <= 0) return void response.sendStatus(400);
 
-console.log(await pay('ada', 'key-1', { cents: 5 })); // => { left: 995 }
-console.log(await pay('ada', 'key-1', { cents: 5 })); // => { left: 995 }
-await pay('ada', 'key-1', { cents: 500 }).catch((error) => {
-  console.log(error.kind, error.code); // => conflict input-differs
+  const account = store.value(`shop/accounts/${user}`).json({ initial: 0 });
+  const deposit = async (tx) => ({ balance: await tx.update(account, (old) => old + cents) });
+  const id = `shop/deposits/${encodeURIComponent(user)}/${key}`;
+  const once = { id, keepMs: 24 * 3_600_000, input: request.body };
+  try {
+    response.json(await store.transact(deposit, { once })); // a repetition gets the stored result
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.code !== 'input-differs') throw error;
+    response.sendStatus(422);
+  }
 });
-console.log(await balance.get()); // => 995
-await store.close();
+app.listen(3000);

@@ -45,6 +45,8 @@ const ENDLESS = [
 ];
 /** `make test-vendure` runs this program, because only that target installs NestJS. */
 const NESTJS = 'examples/redis/nestjs.mts';
+/** These programs need a server of Postgres or Redis, and its client, so run them by hand after a change. */
+const OTHER_STORES = ['examples/postgres/fencing.mjs', 'examples/postgres/outbox.mjs', 'examples/redis/move.mjs'];
 
 /** The line that the guide tells its readers to replace in order to use a cluster. */
 const OPENING = "const store = await open({ dir: './data' });";
@@ -68,6 +70,32 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     const [second, third] = [await fetch(url, { headers }), await fetch(url, { headers })];
     assert.deepEqual([await first.text(), await second.text(), third.status], ['visit 1', 'visit 2', 429]);
   },
+  'examples/adapters/end-sessions.mjs': async (url) => {
+    const logIn = async (): Promise<string> =>
+      (await fetch(`${url}/login`, { method: 'POST' })).headers.getSetCookie()[0]?.split(';')[0] ?? '';
+    const logOut = async (cookie: string): Promise<number> =>
+      (await fetch(`${url}/logout-everywhere`, { method: 'POST', headers: { cookie } })).status;
+    const [phone, laptop] = [await logIn(), await logIn()];
+    assert.deepEqual([await logOut(phone), await logOut(laptop), await logOut(phone)], [204, 401, 401]);
+    assert.equal(await logOut(await logIn()), 204);
+  },
+  'examples/basics/http-errors.mjs': async (url) => {
+    assert.equal(await (await fetch(`${url}/ready`)).text(), 'ready');
+    const book = (): Promise<Response> => fetch(`${url}/seats`, { method: 'POST' });
+    assert.deepEqual(await (await book()).json(), { seat: 1 });
+    const refused = await book();
+    assert.deepEqual([refused.status, await refused.json()], [409, { error: 'conflict' }]);
+  },
+  'examples/basics/idempotency-key.mjs': async (url) => {
+    const deposit = async (key: string, cents: unknown): Promise<unknown> => {
+      const headers = { 'content-type': 'application/json', 'idempotency-key': key };
+      const response = await fetch(`${url}/deposits`, { method: 'POST', headers, body: JSON.stringify({ cents }) });
+      return response.ok ? await response.json() : response.status;
+    };
+    assert.deepEqual(await Promise.all([deposit('a', 5), deposit('a', 5)]), [{ balance: 5 }, { balance: 5 }]);
+    assert.deepEqual([await deposit('a', 500), await deposit('', 5), await deposit('b', '5')], [422, 400, 400]);
+    assert.deepEqual([await deposit('b', 5), await deposit('a', 5)], [{ balance: 10 }, { balance: 5 }]);
+  },
   'examples/basics/sessions.mjs': async (url) => {
     assert.equal((await fetch(`${url}/me`)).status, 401);
     const login = await fetch(`${url}/login`, { method: 'POST' });
@@ -79,7 +107,7 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
 /** Node.js before 24 cannot parse `await using`. */
 const TOO_NEW = Number.parseInt(process.versions.node, 10) < 24 ? ['examples/recipes/try-lock.mjs'] : [];
 const SCRIPTS = EXAMPLES.filter(
-  (file) => ![...ENDLESS, NESTJS, ...TOO_NEW].includes(file) && WEB_SERVERS[file] === undefined,
+  (file) => ![...ENDLESS, NESTJS, ...OTHER_STORES, ...TOO_NEW].includes(file) && WEB_SERVERS[file] === undefined,
 );
 
 /**
