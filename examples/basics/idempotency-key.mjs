@@ -9,7 +9,10 @@ app.post('/deposits', async (request, response) => {
   const key = request.get('Idempotency-Key');
   const cents = request.body?.cents;
   // Requests without a key would all share one id.
-  if (!key || !Number.isSafeInteger(cents) || cents <= 0) return void response.sendStatus(400);
+  if (!key || !Number.isSafeInteger(cents) || cents <= 0) {
+    response.sendStatus(400);
+    return;
+  }
 
   const account = store.value(`shop/accounts/${user}`).json({ initial: 0 });
   const deposit = async (tx) => ({ balance: await tx.update(account, (old) => old + cents) });

@@ -2,6 +2,7 @@ import { op } from 'quorate';
 import { testStore } from 'quorate/testing';
 
 const store = testStore();
+/** @type {import('quorate').Queue<string>} */
 const indexing = store.queue('indexing');
 
 async function indexSoon(page) {

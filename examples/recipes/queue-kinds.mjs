@@ -9,12 +9,8 @@ const Mail = z.discriminatedUnion('kind', [
 const mails = store.queue('mail', { schema: Mail, keepDoneMs: 60_000 });
 
 const working = mails.work(({ value }) => {
-  switch (value.kind) {
-    case 'welcome':
-      return `Welcome, ${value.name}`;
-    case 'receipt':
-      return `You have paid ${value.cents} cents`;
-  }
+  if (value.kind === 'welcome') return `Welcome, ${value.name}`;
+  return `You have paid ${value.cents} cents`;
 });
 
 const { id } = await mails.add({ kind: 'receipt', cents: 500 });
