@@ -6,7 +6,7 @@ import { isTooLarge, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type AddResult, addJobs, type PreparedJob } from './adding.js';
 import type { QueueKeys } from './keys.js';
-import { hashOf } from './order-keys.js';
+import { areInOrder, hashOf } from './order-keys.js';
 
 /**
  * Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key
@@ -45,16 +45,19 @@ export async function addInBatches(
  * the next. So does an id with an earlier one's hash, which the order key could not tell apart.
  */
 function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
-  const hashes = new Set<number>();
-  let [operations, bytes] = [0, 0];
-  for (const { id, success } of jobs) {
+  let [count, operations, bytes] = [0, 0, 0];
+  for (const { success } of jobs) {
     operations += success.length;
     for (const { requestPut } of success) bytes += requestPut?.value?.length ?? 0;
-    const hash = hashOf(id);
-    if (hashes.size > 0 && (hashes.has(hash) || operations > OPERATIONS_MAX || bytes > BYTES_MAX)) break;
-    hashes.add(hash);
+    if (count > 0 && (operations > OPERATIONS_MAX || bytes > BYTES_MAX)) break;
+    count += 1;
   }
-  return jobs.slice(0, hashes.size);
+  const batch = jobs.slice(0, count);
+  if (areInOrder(batch)) return batch;
+
+  const hashes = new Set<number>();
+  const repeated = batch.findIndex(({ id }, at) => hashes.add(hashOf(id)).size === at);
+  return repeated === -1 ? batch : batch.slice(0, repeated);
 }
 
 /**

@@ -23,13 +23,17 @@ export function digestOf(id: string): string {
   return hashOf(id).toString(36).padStart(DIGEST_CHARS, '0');
 }
 
+export function areInOrder(jobs: readonly { readonly id: string }[]): boolean {
+  return jobs.every(({ id }, at) => at === 0 || (jobs[at - 1]?.id as string) < id);
+}
+
 /** Returns the order key for the jobs of one transaction, or undefined if their ids are in order. */
 export function orderKeyOf(
   keys: QueueKeys,
   jobs: readonly { readonly id: string; readonly priority: number }[],
   newToken: () => string,
 ): string | undefined {
-  if (jobs.every(({ id }, at) => (jobs[at - 1]?.id ?? '') < id)) return undefined;
+  if (areInOrder(jobs)) return undefined;
   const priority = Math.min(...jobs.map((job) => job.priority));
   return `${keys.orders}${priority}/${jobs.map(({ id }) => digestOf(id)).join('')}/${newToken()}`;
 }

@@ -199,9 +199,9 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     const checked = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB_CHECKS));
     const randomIds = orderedIds(checked.filter(({ id }) => id === undefined).length).values();
     const drafts: JobDraft[] = [];
-    for (const [index, { value, ...settings }] of checked.entries()) {
-      const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
-      drafts.push(this.#draft(json, settings, settings.id ?? randomIds.next().value));
+    for (const job of checked) {
+      const json = this.#encode(`the value of jobs[${drafts.length}]`, job.value as Input);
+      drafts.push(this.#draft(typeof json === 'string' ? json : await json, job, job.id ?? randomIds.next().value));
     }
     this.#batcher?.flush();
     return await this.#write(drafts, (prepared) => addInBatches(this.#store, this.#keys, prepared, call));
@@ -448,11 +448,13 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
   /** Returns a value's JSON, at once unless a schema must check it. */
   #encode(name: string, value: Input): string | Promise<string> {
     const { codec } = this.#queue;
-    return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
+    return codec === undefined ? jsonOf(name, value) : (codec.encode(value) as Promise<string>);
   }
 
   #draft(json: string, settings: JobSettings, fallbackId?: string): JobDraft {
-    return draftOf(this.#keys, json, { ...settings, ...this.#limitsOf(settings) }, fallbackId);
+    const { id, delayMs, priority, group, parts } = settings;
+    const { attempts, timeoutMs } = this.#limitsOf(settings);
+    return draftOf(this.#keys, json, { id, delayMs, priority, group, parts, attempts, timeoutMs }, fallbackId);
   }
 
   #limitsOf({ attempts, timeoutMs }: JobSettings): JobSettings {
