@@ -58,23 +58,60 @@ function strictReplacer(this: Readonly<Record<string, unknown>>, field: string, 
 
 /** A deeper value, which may be a cycle, is left to strictReplacer(). */
 const PLAIN_DEPTH_MAX = 16;
+const NOT_PLAIN = Symbol('not plain');
 
-/** Whether a value needs no replacer, which makes JSON.stringify() several times slower. */
-function isPlainJson(value: unknown, depth: number): boolean {
-  if (typeof value === 'number') return Number.isFinite(value);
-  if (typeof value !== 'object' || value === null) return typeof value !== 'function' && typeof value !== 'bigint';
-  if (depth === PLAIN_DEPTH_MAX || 'toJSON' in value) return false;
-  if (Array.isArray(value)) return value.every((item) => isPlainJson(item, depth + 1));
-  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return false;
-  for (const name in value) if (!isPlainJson(value[name as keyof object], depth + 1)) return false;
-  return true;
+/**
+ * Returns what a round trip through JSON would, or NOT_PLAIN for anything but the simplest data. Parsing, and a
+ * replacer in JSON.stringify(), each take several times as long.
+ */
+function plainFormOf(value: unknown, depth: number): unknown {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
+  // The sum turns -0 into 0, as JSON does.
+  if (typeof value === 'number') return Number.isFinite(value) ? value + 0 : NOT_PLAIN;
+  if (typeof value !== 'object' || depth === PLAIN_DEPTH_MAX || 'toJSON' in value) return NOT_PLAIN;
+
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (const item of value) items.push(plainFormOf(item, depth + 1));
+    return items.includes(NOT_PLAIN) ? NOT_PLAIN : items;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return NOT_PLAIN;
+  const copy: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) {
+    const given: unknown = value[name as keyof object];
+    if (given === undefined) continue;
+    const field = plainFormOf(given, depth + 1);
+    if (field === NOT_PLAIN || name === '__proto__') return NOT_PLAIN;
+    copy[name] = field;
+  }
+  return copy;
+}
+
+/** Returns a value as a read would parse it. `name` is the argument's name in error messages. */
+export function jsonFormOf(name: string, value: unknown): unknown {
+  const plain = plainFormOf(value, 0);
+  return plain === NOT_PLAIN ? JSON.parse(strictJsonOf(name, value)) : plain;
+}
+
+/** Copies parsed JSON. */
+export function copyOfJson(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOfJson);
+  const copy: Record<string, unknown> = { ...value };
+  for (const name in copy) if (typeof copy[name] === 'object') copy[name] = copyOfJson(copy[name]);
+  return copy;
 }
 
 /** Serializes a value. `name` is the argument's name in error messages. */
 export function jsonOf(name: string, value: unknown): string {
+  const plain = plainFormOf(value, 0);
+  return plain === NOT_PLAIN ? strictJsonOf(name, value) : JSON.stringify(plain);
+}
+
+function strictJsonOf(name: string, value: unknown): string {
   let json: string | undefined;
   try {
-    json = isPlainJson(value, 0) ? JSON.stringify(value) : JSON.stringify(value, strictReplacer);
+    json = JSON.stringify(value, strictReplacer);
   } catch (error) {
     throw invalid(`${name} cannot be serialized as JSON: ${messageOf(error)}`, error);
   }

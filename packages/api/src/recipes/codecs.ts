@@ -2,8 +2,9 @@
 import { type Bytes, textOf } from '../arguments/values.js';
 import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { checkNotRounded, type JsonInput, type JsonOutput, jsonOf } from '../common/json.js';
-import { type Checked, REFUSED, type RunSchema, withDefaults, withFields } from './added-fields.js';
+import { checkNotRounded, copyOfJson, type JsonInput, type JsonOutput, jsonFormOf, jsonOf } from '../common/json.js';
+import { addFields, type Checked, REFUSED, type RunSchema } from './added-fields.js';
+import { Defaults } from './defaults.js';
 import { findDoubleTransform } from './double-transform.js';
 import { trackUnknownFields } from './unknown-fields.js';
 
@@ -75,6 +76,9 @@ export function asJson<Type>(): Codec<JsonInput<Type>, JsonOutput<Type>> {
   };
 }
 
+/** A program may make a handle for each call, so what a codec has learned stays with its schema. */
+const schemaCodecs = new WeakMap<Schema, Codec<never, unknown>>();
+
 /**
  * A JSON codec that validates with a schema. The codec stores values untransformed and applies the schema's transforms
  * on each read, so that no value is transformed twice. It does store the schema's defaults.
@@ -86,7 +90,11 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
     throw new StoreError('invalid', 'invalid', "schema is not a Standard Schema, such as Zod's z.object({ … })");
   }
+  if (!schemaCodecs.has(schema)) schemaCodecs.set(schema, newSchemaCodec(schema));
+  return schemaCodecs.get(schema) as Codec<Input, Output>;
+}
 
+function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
     if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
@@ -103,14 +111,12 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
     }
   };
 
-  const checked = async (value: Input): Promise<Checked<Output> & { readonly input: unknown }> => {
-    const json = jsonOf('the value', value);
-    const input: unknown = JSON.parse(json);
-    return { json, input, output: await check(input) };
-  };
+  const defaults = new Defaults(run);
+  // A schema may change its input.
+  const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
 
-  const checkTransforms = async (old: unknown, { json, output }: Checked): Promise<void> => {
-    const path = await findDoubleTransform(old, json, output, (text) => check(JSON.parse(text)));
+  const checkTransforms = async (old: unknown, { input, output }: Checked): Promise<void> => {
+    const path = await findDoubleTransform(old, input, output, checkCopy);
     if (path === undefined) return;
     throw invalid(
       `the schema would transform ${path.join('.') || 'the value'} a second time: ` +
@@ -119,7 +125,11 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
   };
 
   return {
-    encode: async (value) => await withDefaults(run, value, await checked(value)),
+    encode: async (value) => {
+      const input = jsonFormOf('the value', value);
+      await defaults.addTo({ input, output: await checkCopy(input) });
+      return JSON.stringify(input);
+    },
     // A schema puts the same default object into every value. A reader who changed that object would change all other
     // records.
     decode: async (bytes) => {
@@ -136,7 +146,9 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
     checkRewrite: async (stored, json, decodeOld) => {
       if (stored !== undefined) checkNotRounded(textOf(stored), json);
       const old = await decodeOld();
-      if (old !== undefined) await checkTransforms(old, { json, output: await check(JSON.parse(json)) });
+      if (old === undefined) return;
+      const input: unknown = JSON.parse(json);
+      await checkTransforms(old, { input, output: await checkCopy(input) });
     },
     update: async (stored, old, change) => {
       // The callback may mutate its argument, and checkTransforms() needs the old value.
@@ -145,12 +157,16 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), old, given);
       const result = await change(given);
 
-      const { json, input, output } = await checked(result);
-      await checkTransforms(old, { json, output });
-      let next = await withDefaults(run, result, { json, output });
-      if (unknownFieldsOf) next = await withFields(run, { json: next, output }, unknownFieldsOf(result));
+      const input = jsonFormOf('the value', result);
+      const checked = { input, output: await checkCopy(input) };
+      await checkTransforms(old, checked);
+      const written = copyOf(checked.output, { stored: input });
+      await defaults.addTo(checked);
+      if (unknownFieldsOf) await addFields(run, checked, unknownFieldsOf(result));
+
+      const next = JSON.stringify(input);
       if (text !== undefined) checkNotRounded(text, next);
-      return { next, written: copyOf(output, { stored: input }) };
+      return { next, written };
     },
     absent: async () => {
       const result = await schema['~standard'].validate(undefined);

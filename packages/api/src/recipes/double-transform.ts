@@ -10,15 +10,15 @@ export type Path = readonly string[];
 /**
  * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when
  * an update copies an already transformed field from the old value into the new JSON. `output` is the
- * schema's output for that JSON.
+ * schema's output for `input`, the parsed JSON.
  */
 export async function findDoubleTransform(
   old: unknown,
-  json: string,
+  input: unknown,
   output: unknown,
-  parse: (json: string) => Promise<unknown>,
+  parse: (input: unknown) => Promise<unknown>,
 ): Promise<Path | undefined> {
-  const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
+  const suspects = [...copiedAndChanged(old, input, output, [])];
   if (suspects.length === 0) return undefined;
 
   try {
@@ -27,7 +27,7 @@ export async function findDoubleTransform(
     //   generated values.
     // - A parse of the output (`further`) changes the field once more. This rules out transforms that are safe to
     //   repeat, such as trimming.
-    const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
+    const [again, further] = [await parse(input), await parse(JSON.parse(JSON.stringify(output)))];
     return suspects.find(
       (path) => valueAt(again, path) === valueAt(output, path) && valueAt(further, path) !== valueAt(output, path),
     );

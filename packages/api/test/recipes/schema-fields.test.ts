@@ -149,12 +149,64 @@ test('the items of a deep copy keep their unknown fields', async () => {
 });
 
 test("a default of a union's one branch is not stored for another that computes the field", async () => {
-  const schema = z.union([
-    z.strictObject({ box: z.string() }).transform(({ box }) => ({ box, token: atob(box) })),
-    z.object({ v: z.literal(2), token: z.string().default('none') }),
-  ]);
-  assert.deepEqual(await stored(schema, { v: 2 }), { v: 2, token: 'none' });
-  assert.deepEqual(await stored(schema, { box: btoa('secret') }), { box: btoa('secret') });
+  const box = btoa('secret');
+  for (const token of [z.string().default('none'), z.enum(['none']).default('none')]) {
+    const withDefault = z.object({ v: z.literal(2), token });
+    for (const object of [z.object, z.looseObject, z.strictObject]) {
+      const computing = object({ box: z.string() }).transform(({ box }) => ({ box, token: atob(box) }));
+      for (const schema of [z.union([computing, withDefault]), z.union([withDefault, computing])]) {
+        assert.deepEqual(await stored(schema, { v: 2 }), { v: 2, token: 'none' });
+        assert.deepEqual(await stored(schema, { box }), { box });
+        assert.deepEqual(((await stored(z.array(schema), [{ v: 2 }, { box }])) as unknown[])[1], { box });
+      }
+    }
+  }
+});
+
+test('a write stores a default of each type, also beside a computed field that the transform looks for', async () => {
+  const defaults = { s: 'a', e: 'x', n: 0, b: true, list: [], object: { n: 1 }, nothing: null };
+  const schema = z
+    .object({
+      s: z.string().default('a'),
+      e: z.enum(['x']).default('x'),
+      n: n.max(0).default(0),
+      b: z.boolean().default(true),
+      list: z.array(n).default([]),
+      object: z.object({ n }).default({ n: 1 }),
+      nothing: z.string().nullable().default(null),
+      secret: z.string().optional(),
+    })
+    .transform((old) => ({ ...old, secret: 'plain' }));
+  for (const _ of ['proven', 'known']) assert.deepEqual(await stored(schema, {}), defaults);
+});
+
+test('a default that its own field would refuse is not stored', async () => {
+  const schema = z.object({ n: n.min(1).default(0), name: z.string().min(1).default(''), key: random });
+  for (const _ of ['proven', 'known']) assert.deepEqual(Object.keys((await stored(schema, {})) as object), ['key']);
+});
+
+test('a schema gets the JSON form of a value, and its changes to that input are not stored', async () => {
+  const seen: unknown[] = [];
+  const schema = z.any().transform((given) => {
+    seen.push(structuredClone(given));
+    given.inner.n += 1;
+    return 0;
+  });
+  const inner = { n: -0, gone: undefined, [Symbol('hidden')]: 1 };
+  for (const other of [[1], [undefined], new Date(0), JSON.parse('{"__proto__":{"a":1}}')]) {
+    const expected = JSON.parse(JSON.stringify({ inner, other }));
+    assert.deepEqual([await stored(schema, { inner, other }), seen.pop()], [expected, expected]);
+  }
+});
+
+test('a write runs its schema twice once the defaults are known, however many it stores', async () => {
+  let runs = 0;
+  const schema = z.array(z.object({ unit: z.enum(['kg']).default('kg'), n: n.default(1) })).refine(() => ++runs);
+  const lines = Array.from({ length: 100 }, () => ({}));
+  await stored(schema, lines);
+  runs = 0;
+  assert.deepEqual(await stored(schema, lines), Array(100).fill({ unit: 'kg', n: 1 }));
+  assert.equal(runs, 2);
 });
 
 test('a copy gets the unknown fields of its own original', async () => {
