@@ -1,6 +1,6 @@
 /**
- * Recognizes the variables that Kubernetes sets for each Service, and Docker for each link. They begin with the name of
- * the Service or the link, so those of `quorate` or `quorate-eu` look like settings.
+ * Recognizes the variables that Kubernetes sets for each Service, Docker for each link, and pm2 for each application.
+ * They begin with its name, so those of `quorate` or `quorate-eu` look like settings.
  */
 
 const ADDRESS = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z_]+)?$/;
@@ -13,6 +13,8 @@ export function withoutInjected(
 }
 
 function isInjected(name: string, text: string, env: Readonly<Record<string, string | undefined>>): boolean {
+  // pm2 puts an application's configuration, as JSON, into a variable with the application's name.
+  if (name === env['name'] && text.startsWith('{')) return true;
   if (!/^(?:QUORATE[_.]|SERVICE_RAFT_)/.test(name)) return false;
   // A user who guesses QUORATE_PORT gives a number, and must learn that it is no setting.
   if (name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(text)) return true;

@@ -430,7 +430,10 @@ export function memberOptions(config: Config): Partial<OpenOptions> {
   return { ...Object.fromEntries(given.map((key) => [settings[key].option, config[key]])), ...(backup && { backup }) };
 }
 
-/** The variables that other commands and the Compose files read or set. A member's environment may have them too. */
+/**
+ * The variables that other commands and the Compose files read or set, and the one in which a Dockerfile names its
+ * release by convention. A member's environment may have them too.
+ */
 export const OTHER_VARIABLES: readonly string[] = [
   'QUORATE_ENDPOINTS',
   'QUORATE_USER',
@@ -442,5 +445,6 @@ export const OTHER_VARIABLES: readonly string[] = [
   'QUORATE_LOCK_KEY',
   'QUORATE_LOCK_REVISION',
   'QUORATE_IMAGE',
+  'QUORATE_VERSION',
   'QUORATE_BACKUP_SECRETS',
 ];

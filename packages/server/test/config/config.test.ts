@@ -387,6 +387,13 @@ test('the variables of Kubernetes, Docker links and the client commands are igno
   assert.deepEqual(parse({ env }), parse());
 });
 
+test("pm2's variable for an application, and a Dockerfile's QUORATE_VERSION, are ignored", () => {
+  for (const name of ['quorate-1', 'quorate_db']) {
+    assert.deepEqual(parse({ env: { name, [name]: '{}', QUORATE_VERSION: '1.2.3' } }), parse());
+    refused({ env: { name, [name]: '{}', quorate_root_password: '{a password}' } });
+  }
+});
+
 const unclosed = (quote: string): string =>
   `.env line 2 has unbalanced quotes in SERVER_ADDRESS: the value must end at its second ${quote}`;
 
