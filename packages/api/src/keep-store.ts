@@ -67,7 +67,8 @@ export function keepStore<Kept extends Store, Name extends string = string>(
   keeper.load(open, tasks as KeptTasks | undefined);
 
   return Object.assign(() => keeper.get() as Promise<Kept>, {
-    start: (names?: readonly Name[]) => keeper.start(names),
+    // Fastify and Mocha pass a callback to a hook that declares a parameter. A rest parameter does not count as one.
+    start: (...[names]: [names?: readonly Name[] | undefined]) => keeper.start(names),
     close: (options?: CloseOptions) => keeper.close(options?.timeoutMs),
     [KEPT_STORE]: true,
   });

@@ -273,6 +273,15 @@ test('close() does not outwait its timeout for a store that is still opening, an
   await waitUntil(() => late.closed.aborted, 'the late store is closed');
 });
 
+test('start() works as the hook of a framework that passes a callback to hooks with a parameter', async (t) => {
+  let isStarted = false;
+  const getStore = keepStore(t.name, () => testStore(), { mail: () => (isStarted = true) });
+  t.after(() => getStore.close());
+
+  Reflect.apply(getStore.start, undefined, getStore.start.length > 0 ? [() => {}] : []);
+  await waitUntil(() => isStarted);
+});
+
 test('start(names) starts only those tasks, and a further start() adds others without a restart', async (t) => {
   const started: string[] = [];
   const task = (name: string) => (): void => void started.push(name);
