@@ -129,9 +129,9 @@ export class MemberStore extends Store implements Member {
 
   /**
    * Saves a backup with every write acknowledged so far, as `quorate snapshot save` does. The file is verified, synced
-   * and readable only by its owner. An existing file is refused, unless `overwrite` is true: it is then replaced once
-   * the new one is complete. Rejects with `disk` if the file cannot be written, and as a read does if the cluster has
-   * no quorum.
+   * and readable only by its owner. A file that has content is refused, unless `overwrite` is true: it is then replaced
+   * once the new one is complete. Rejects with `disk` if the file cannot be written, and as a read does if the cluster
+   * has no quorum.
    */
   async saveSnapshot(file: string, options?: { readonly overwrite?: boolean | undefined }): Promise<SnapshotSummary> {
     const path = absolutePath(filePath('file', file));

@@ -88,6 +88,14 @@ test('an existing file is refused, also one that appears during the save', async
   }
 });
 
+test('a snapshot fills an empty file, such as mktemp creates', async (t) => {
+  const { file, start } = setUp(t);
+  writeFileSync(file, '');
+
+  const { bytes } = await (await start('a')).saveSnapshot(file);
+  assert.equal(readFileSync(file).length, bytes);
+});
+
 test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT_LINKS }, async (t) => {
   const { folder, file, start } = setUp(t);
   mkdirSync(path.join(folder, 'releases', '7'), { recursive: true });

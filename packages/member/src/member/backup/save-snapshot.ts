@@ -35,14 +35,17 @@ function diskError(file: string, cause: unknown): StoreError {
   return new StoreError('disk', 'rejected', `cannot save the snapshot as ${file}: ${messageOf(cause)}`, { cause });
 }
 
-/** An existing file may be the only good backup of a store that has since lost its data. */
+/**
+ * An existing file may be the only good backup of a store that has lost its data. An empty file, as from mktemp, is
+ * no backup.
+ */
 async function requireReplaceable(file: string, overwrite: boolean): Promise<void> {
   const present = await stat(file).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ENOENT' ? undefined : Promise.reject(diskError(file, error)),
   );
   // The backup replaces the file by a rename, which would also replace a device such as /dev/null.
   if (present?.isFile() === false) throw invalid(`cannot save the snapshot: ${file} is not a regular file`);
-  if (present === undefined || overwrite) return;
+  if (present === undefined || present.size === 0 || overwrite) return;
   throw invalid(
     `cannot save the snapshot: ${file} already exists; give each backup a new name, or pass { overwrite: true }`,
   );
