@@ -16,7 +16,9 @@ function enclosingBuildOutput(folder: string): string | undefined {
   const isOutput =
     TOOL_FOLDERS.has(base) || (PROJECT_FOLDERS.has(base) && existsSync(path.format({ dir, base: 'package.json' })));
   if (isOutput) return folder;
-  return base === '' ? undefined : enclosingBuildOutput(dir);
+
+  // A checkout is no build's output, even in a ~/build beside the package.json of a stray `npm install`.
+  return base === '' || existsSync(path.format({ dir: folder, base: '.git' })) ? undefined : enclosingBuildOutput(dir);
 }
 
 /** Resolves symlinks, also above a directory that does not exist yet. */

@@ -207,6 +207,15 @@ test("open() refuses a directory inside a build's output, before it creates anyt
   }
 });
 
+test('open() accepts a Git checkout below a directory named build, but not the output of that checkout', async (t) => {
+  const { root } = new Scene(t);
+  for (const folder of ['.git', 'dist/.git']) mkdirSync(path.join(root, 'build/app', folder), { recursive: true });
+  for (const folder of ['', 'build/app']) writeFileSync(path.join(root, folder, 'package.json'), '{}');
+
+  await (await open({ dir: path.join(root, 'build/app/data') })).close();
+  await assert.rejects(open({ dir: path.join(root, 'build/app/dist/data') }), /dist, which the next build/);
+});
+
 test('open() with a bare path shows the right call', async () => {
   await assert.rejects(open('./data' as never), { kind: 'invalid', message: /open\(\{ dir: "\.\/data" \}\)$/ });
 });
