@@ -7,7 +7,7 @@ await store.schedule(
   'clean-up',
   '* * * * * *', // every second; '0 3 * * *' is every day at 03:00
   async (run) => {
-    await store.kv.put('clean-up/last', run.plannedAt.toISOString(), { fence: run });
+    await store.kv.put('last-clean-up', run.plannedAt.toISOString(), { fence: run });
     console.log('cleaned up'); // => cleaned up
     stopping.abort();
   },

@@ -1,7 +1,7 @@
 import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
-// These options take effect in the worker's process.
+// Producers and workers should share these options.
 const mails = store.queue('mails', { attempts: 3, retryAfterMs: 1_000, rememberMs: 0 });
 
 await mails.add({ to: 'ada' }, { id: 'welcome-7', priority: -1 });

@@ -6,9 +6,8 @@
  * shared pool may run another caller's task in the function's async context. But a function that always writes a key
  * that it has read can never commit, and would repeat that write until its deadline, so such a transaction is stopped.
  *
- * Only requests on the same store object are seen, and not those of a cache, `store.client` or `kv.execute()`. A
- * browser has no AsyncLocalStorage, so it sees none, and a function that defeats its own commit repeats there until its
- * deadline.
+ * Only requests on the same store object are seen, and not those of a cache or `store.client`. A browser has no
+ * AsyncLocalStorage, so it sees none, and a function that defeats its own commit repeats there until its deadline.
  */
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import { type KeySpan, spanOf } from '../../arguments/key-order.js';
