@@ -64,6 +64,14 @@ export class Cursor {
     this.#skipLeafEnd();
   }
 
+  /** Returns the newest versions of the range's keys in the current leaf, and moves past them. Empty at the end. */
+  takeLeaf(): readonly Version[] {
+    const taken = this.#leaf.versions.slice(this.#index, this.#leafEnd);
+    this.#index = this.#leafEnd;
+    this.#skipLeafEnd();
+    return taken;
+  }
+
   #enterLeaf(leaf: Node): void {
     const { versions } = leaf;
     const end = this.#end;

@@ -139,6 +139,12 @@ export class RecordReader {
   }
 
   #varint(bytes: Uint8Array): number {
+    // Most numbers of a record fit into one byte.
+    const first = bytes[this.#position] as number;
+    if (first < 0x80) {
+      this.#position++;
+      return first;
+    }
     const value = readVarint(bytes, this.#position, bytes.length);
     this.#position += varintBytes(value);
     return value;

@@ -192,23 +192,43 @@ function isSatisfiedByKey(compare: Compare, keyspace: Keyspace): boolean {
  * is false, and any other field is compared as if it were 0 [E12].
  */
 function areSatisfiedByRange(compares: readonly Compare[], keyspace: Keyspace): boolean {
-  const { record } = keyspace;
   // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times
   // faster.
   const needsRecord = compares.some(({ target }) => target !== 'mod');
 
-  let isEmpty = true;
-  const cursor = new Cursor(keyspace.tree.root, record.versions, compares[0] as Compare, true);
-  for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+  let liveKeys = 0;
+  const cursor = new Cursor(keyspace.tree.root, keyspace.record.versions, compares[0] as Compare, true);
+  while (cursor.version !== NO_VERSION) {
+    const count = countSatisfying(cursor.takeLeaf(), compares, needsRecord, keyspace);
+    if (count < 0) return false;
+    liveKeys += count;
+  }
+  return liveKeys > 0 || compares.every(isSatisfiedByMissingKey);
+}
+
+/**
+ * Returns the number of live keys in a leaf, or -1 if one of them fails a condition. V8 optimizes this function once.
+ * A loop over the whole range runs so rarely that V8 would compile it again for nearly every long range.
+ */
+function countSatisfying(
+  leaf: readonly Version[],
+  compares: readonly Compare[],
+  needsRecord: boolean,
+  keyspace: Keyspace,
+): number {
+  let count = 0;
+  for (let at = 0; at < leaf.length; at++) {
+    const version = leaf[at] as Version;
     keyspace.workBytes += COMPARE_WORK_BYTES * compares.length;
     if (isTombstone(version)) continue;
-    isEmpty = false;
-    if (needsRecord) record.read(version);
-    for (const compare of compares) {
-      if (!satisfies(compare.result, compareVersion(compare, version, keyspace))) return false;
+    count++;
+    if (needsRecord) keyspace.record.read(version);
+    for (let index = 0; index < compares.length; index++) {
+      const compare = compares[index] as Compare;
+      if (!satisfies(compare.result, compareVersion(compare, version, keyspace))) return -1;
     }
   }
-  return !isEmpty || compares.every(isSatisfiedByMissingKey);
+  return count;
 }
 
 function isSatisfiedByMissingKey(compare: Compare): boolean {
