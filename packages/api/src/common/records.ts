@@ -88,7 +88,7 @@ export function outlineOf(text: string, field: string): JsonOutline {
     const char = text[at];
     if (char === '"') {
       isWanted = level === 1 && text.startsWith(name, at);
-      for (at += 1; at < text.length && text[at] !== '"'; at += 1) if (text[at] === '\\') at += 1;
+      at = endOfString(text, at);
     } else if (char === ':' && isWanted) [from, partsBefore, isWanted] = [at + 1, parts, false];
     else if (char === '{' || char === '[') {
       level += 1;
@@ -104,4 +104,14 @@ export function outlineOf(text: string, field: string): JsonOutline {
   }
 
   return { depth, span, parts, otherParts: parts - spanParts };
+}
+
+/** Returns the position of the quote that ends a JSON string, or the text's length. */
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at !== -1; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (text[at - 1 - backslashes] === '\\') backslashes += 1;
+    if (backslashes % 2 === 0) return at;
+  }
+  return text.length;
 }

@@ -16,11 +16,16 @@ test('update() with a `once` id returns the written value even if rereading the 
   assert.deepEqual([await stock.update(sell, { once: 'sale' }), await stock.get()], [4, 4]);
 });
 
-test('destroy() has an unknown outcome if it fails after deleting the jobs', async (t) => {
+test('destroy() takes one read and one write, so a failure leaves the whole queue', async (t) => {
   const store = testStore();
   const queue = store.queue('q');
   await queue.add(1);
-  t.mock.method(Store.backendOf(store), 'txn').mock.mockImplementationOnce(away, 2);
-  await assert.rejects(queue.destroy(), { kind: 'outcome-unknown', message: /the jobs were deleted/ });
-  assert.equal((await queue.counts()).waiting, 0);
+  const { mock } = t.mock.method(Store.backendOf(store), 'txn');
+  mock.mockImplementationOnce(away, 1);
+  await assert.rejects(queue.destroy(), { code: 'unavailable', outcome: 'rejected' });
+  assert.deepEqual([(await queue.counts()).waiting, await store.queues()], [1, ['q']]);
+
+  mock.resetCalls();
+  await queue.destroy();
+  assert.deepEqual([mock.callCount(), (await queue.counts()).waiting, await store.queues()], [2, 0, []]);
 });

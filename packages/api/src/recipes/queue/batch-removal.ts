@@ -55,7 +55,7 @@ function prefixesOf(keys: QueueKeys, state: JobState): Prefixes {
   return { record, exits: state === 'delayed' ? [claims] : [], others: [...others, delays] };
 }
 
-function spanOf(prefix: string, ids: readonly string[]): { readonly from: string; readonly to: string } {
+export function spanOf(prefix: string, ids: readonly string[]): { readonly from: string; readonly to: string } {
   return { from: prefix + ids[0], to: `${prefix}${ids.at(-1)}\0` };
 }
 

@@ -1,7 +1,7 @@
 /** Deletes a whole queue, unless that would also delete another queue or a program's own keys. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { describeValue, textOf } from '../../arguments/values.js';
-import { errorAfterWrite, invalid, StoreError } from '../../common/errors.js';
+import { invalid, StoreError } from '../../common/errors.js';
 import type { Condition, KeyValue, Operation, OperationResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -56,13 +56,14 @@ export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining
 
   const deletions = prefixes.map((prefix) => op.delete({ prefix }));
   // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
-  await commit(store, [], [...deletions, op.delete({ from: keys.internalPrefix, to: keys.workers })], [], remaining());
-
-  await commit(store, [], [unregisterOperation(store, keys.name)], [], remaining()).catch((error: unknown) => {
-    if (!(error instanceof StoreError) || error.kind !== 'denied') {
-      throw errorAfterWrite('the jobs were deleted', error);
-    }
-  });
+  deletions.push(op.delete({ from: keys.internalPrefix, to: keys.workers }));
+  try {
+    await commit(store, [], [...deletions, unregisterOperation(store, keys.name)], [], remaining());
+  } catch (error) {
+    // A user may have the permissions for the queue's own keys, but not for the list of queues.
+    if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
+    await commit(store, [], deletions, [], remaining());
+  }
 }
 
 /** Reads the names of the queues below this one, if the user may, and the store's test of each kind of key. */

@@ -11,6 +11,8 @@ export interface JobSelection {
   readonly group?: string | undefined;
   /** The revision after which a job that is added, fails or is done is left alone. Default: none. */
   readonly seenRevision?: number | undefined;
+  /** The result of checkDelays(), if all delays of that revision are to be promoted. */
+  readonly checkedRevision?: number | undefined;
 }
 
 export interface SelectedJob {

@@ -79,7 +79,7 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
 }
 
 /** Like idsOf(), for the delayed jobs of one group. */
-export async function delayedIdsOfGroup(
+async function delayedIdsOfGroup(
   store: BasicStore,
   keys: QueueKeys,
   group: string,

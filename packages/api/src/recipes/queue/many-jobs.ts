@@ -13,23 +13,14 @@ import { queuedIdsOfGroup } from './group-jobs.js';
 import { KEY_KIND_BY_STATE } from './inspection.js';
 import { type BatchResult, isQueued, type JobSelection } from './job-selection.js';
 import { type QueueKeys, REPEAT_IDS } from './keys.js';
-import { delayedIdsOfGroup, idsOf } from './listing.js';
+import { idsOf } from './listing.js';
 import { WAITS_FOR_PARTS } from './parts.js';
+import { checkDelays, promoteBatch } from './promoting.js';
 import { QueueReader } from './reader.js';
 import { retryBatch } from './retrying.js';
 
 /** Number of jobs in the first batch. Batches grow from there, because jobs may be large. */
 const FIRST_JOBS = 16;
-
-async function promoteBatch(...[store, keys, ids, , remaining]: Parameters<typeof retryBatch>): Promise<BatchResult> {
-  // A program may have keys of its own below the queue's name.
-  const deletions = ids.map((id) => {
-    const delay = keys.of('delays', id);
-    return op.txn([when.exists(keys.of('jobs', id)), when.lease(delay, '!=', 0n)], [op.delete(delay)], []);
-  });
-  const { results } = await commit(store, [], deletions, [], remaining());
-  return { taken: ids.length, changed: results.filter((one) => one.kind === 'txn' && one.succeeded).length };
-}
 
 async function countBatch(
   ...[store, keys, ids, selection, remaining]: Parameters<typeof retryBatch>
@@ -42,14 +33,14 @@ type JobChange = 'retry' | 'promote' | 'remove' | 'count';
 
 const CHANGES: Record<JobChange, { readonly apply: typeof retryBatch; readonly jobsMax: number }> = {
   retry: { apply: retryBatch, jobsMax: 100 },
-  promote: { apply: promoteBatch, jobsMax: 100 },
-  remove: { apply: removeBatch, jobsMax: 256 },
+  promote: { apply: promoteBatch, jobsMax: 1_024 },
+  remove: { apply: removeBatch, jobsMax: 1_024 },
   count: { apply: countBatch, jobsMax: 256 },
 };
 const DONE = { retry: 'retried', promote: 'promoted', remove: 'removed' } as const;
 
 /**
- * Changes the selected jobs among `ids`, in that order, and yields after each transaction. To be removed or counted,
+ * Changes the selected jobs among `ids`, in that order, and yields after each transaction. Except for a retry,
  * the ids must be in the order of their keys. `call` applies to each request.
  */
 export async function* changeJobs(
@@ -91,19 +82,18 @@ export async function changeAll(
   call: CallOptions,
 ): Promise<number> {
   const { state, group } = selection;
+  const checkedRevision =
+    change === 'promote' && group === undefined ? await checkDelays(store, keys, call) : undefined;
+  const selected = { ...selection, checkedRevision };
   const lists =
-    change === 'remove'
-      ? await idsToRemove(store, keys, selection, call)
-      : [
-          await (change === 'promote' && group
-            ? delayedIdsOfGroup(store, keys, group, call)
-            : idsOf(store, keys, state, call)),
-        ];
+    change === 'retry'
+      ? [await idsOf(store, keys, state, call)]
+      : await idsInKeyOrder(store, keys, selection, change === 'remove', call);
 
   let count = 0;
   try {
     for (const ids of lists) {
-      for await (const { changed } of changeJobs(store, keys, change, ids, selection, call)) count += changed;
+      for await (const { changed } of changeJobs(store, keys, change, ids, selected, call)) count += changed;
     }
   } catch (error) {
     throw count === 0 ? error : errorAfterWrite(`${pluralize(count, 'job was', 'jobs were')} ${DONE[change]}`, error);
@@ -118,10 +108,11 @@ export async function changeAll(
 }
 
 /** Returns lists of ids, each in the order of their keys. Ended jobs of other groups are among them. */
-async function idsToRemove(
+async function idsInKeyOrder(
   store: BasicStore,
   keys: QueueKeys,
   { state, group }: JobSelection,
+  isRemoval: boolean,
   call: CallOptions,
 ): Promise<readonly (readonly string[])[]> {
   const members =
@@ -132,9 +123,9 @@ async function idsToRemove(
           .toSorted((one, other) => one.compare(other))
           .map((id) => textOf(id));
 
-  /** Returns the ids that have a key of this kind, and the value of each delay. */
+  /** Returns the ids that have a key of this kind, and for a removal the value of each delay. */
   const read = async (kind: Parameters<QueueKeys['of']>[0]): Promise<ReadonlyMap<string, string>> => {
-    const [prefix, keysOnly] = [keys.of(kind, ''), kind !== 'delays'];
+    const [prefix, keysOnly] = [keys.of(kind, ''), kind !== 'delays' || !isRemoval];
     const names = members?.map((id) => prefix + id);
     const found = names
       ? await new QueueReader(store, keys, () => call).get(names, { keysOnly })

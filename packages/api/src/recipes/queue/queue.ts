@@ -362,7 +362,7 @@ export class Queue<Type, Input = Type, Stored = JsonOutput<Input>> {
     return (await this.#store.kv.delete(this.#keys.of('delays', checks.name('id', id)), call)).deleted > 0;
   }
 
-  /** Like retryAll(), but ends the delay of each delayed job. */
+  /** Like retryAll(), but ends the delay of each delayed job, in no particular order. */
   async promoteAll(options?: GroupOptions): Promise<number> {
     const { group, ...call } = checks.optionsOf('promoteAll', options, GROUP_CHECKS);
     return await changeAll(this.#store, this.#keys, 'promote', { state: 'delayed', group }, withIdleTimeout(call));

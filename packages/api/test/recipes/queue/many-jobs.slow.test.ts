@@ -112,7 +112,31 @@ test('2,000 jobs take few requests, and their removal takes few operations', asy
 
   Object.assign(counts, { requests: 0, operations: 0 });
   assert.equal(await store.queue('q').removeAll('waiting'), 2_000);
-  assert.ok(counts.requests < 50 && counts.operations < 200, JSON.stringify(counts));
+  assert.ok(counts.requests < 30 && counts.operations < 100, JSON.stringify(counts));
+
+  await store.queue('q').addMany(Array.from({ length: 2_000 }, () => ({ value: 0, delayMs: 600_000 })));
+  Object.assign(counts, { requests: 0, operations: 0 });
+  assert.equal(await store.queue('q').promoteAll(), 2_000);
+  assert.ok(counts.requests < 12 && counts.operations < 12, JSON.stringify(counts));
+});
+
+test("promoteAll() leaves a program's keys, repeats and later delays that lie between its jobs", async () => {
+  const later = { delayMs: 600_000 };
+  const others: Readonly<Record<string, (store: Store) => Promise<unknown>>> = {
+    'without a job': (store) => store.kv.put('q/delays/b', 'mine', { ttlMs: 600_000 }),
+    'without an expiry': (store) => store.txn().do(op.put('q/jobs/b', 'mine'), op.put('q/delays/b', 'mine')).commit(),
+    repeat: (store) => store.queue('q').repeat('b', { pattern: '0 0 1 1 *', timeZone: 'UTC', value: 0 }),
+    later: async (store) => beforeNextWrite(store, () => store.queue('q').add(0, { id: 'b', ...later })),
+  };
+
+  for (const [name, putOther] of Object.entries(others)) {
+    await using store = testStore();
+    const ids = ['a', name === 'repeat' ? 'ü' : 'c'];
+    await store.queue('q').addMany(ids.map((id) => ({ value: 0, id, ...later })));
+    await putOther(store);
+    const promoted = await store.queue('q').promoteAll();
+    assert.deepEqual([promoted, (await store.kv.range({ prefix: 'q/delays/' })).count], [2, 1], name);
+  }
 });
 
 test('a stopped retryAll() has retried the oldest jobs, and a second call keeps the order of their group', async () => {
@@ -181,13 +205,13 @@ test('removeAll() makes room in a full store', async (t) => {
   await assert.rejects(queue.removeAll(undefined as never), /state/);
 });
 
-test('destroy() of a long queue takes three requests, and reads one job', async (t) => {
+test('destroy() of a long queue takes two requests, and reads one job', async (t) => {
   await using store = testStore();
   await store.queue('q').addMany(Array.from({ length: 500 }, (_, value) => ({ value })));
   const counts = meter(t, store);
   await store.queue('q').destroy();
   // The other key is the queue's entry in the list of queues.
-  assert.deepEqual([counts.requests, counts.keys], [3, 2]);
+  assert.deepEqual([counts.requests, counts.keys], [2, 2]);
 });
 
 test("changing all jobs leaves a program's own keys below the queue's name", async () => {
