@@ -50,7 +50,8 @@ export async function list(io: CliIo, prefix: string, options: ClientFlags): Pro
 
 export async function show(io: CliIo, name: string, options: ClientFlags): Promise<void> {
   await withStore(io, options, async (store) => {
-    const summary = { name, ...(await requireQueue(store, name)) };
+    await requireQueue(store, name);
+    const summary = { name, ...(await store.queue(name).counts()) };
     const workers = await store.queue(name).workers();
     const head = ['WORKER', 'SINCE', 'PARALLEL', 'ATTEMPTS', 'RETRY AFTER', 'KEEPS FAILED', 'TTL'];
     const more =
@@ -149,16 +150,16 @@ export async function repeats(io: CliIo, name: string, options: ClientFlags): Pr
   print(io, options, found, rows.length === 0 ? 'no repeats\n' : tableWithOptionalColumns(head, [], rows));
 }
 
-/** Returns a queue's counts, and fails for a name that nothing uses, which is most likely misspelt. */
-export async function requireQueue(store: ClientStore, name: string): Promise<QueueCounts> {
-  const counts = await store.queue(name).counts();
-  if (Object.values(counts).some(Boolean) || (await queueMayExist(store, name))) return counts;
+/** Fails for a name that nothing uses, which is most likely misspelt. The counts take many requests, so they come last. */
+export async function requireQueue(store: ClientStore, name: string): Promise<void> {
+  const queue = store.queue(name);
+  if ((await queueMayExist(store, name)) || Object.values(await queue.counts()).some(Boolean)) return;
   throw new CliFailure(EXIT.notFound, `queue ${printable(name)} does not exist`);
 }
 
 async function queueMayExist(store: ClientStore, name: string): Promise<boolean> {
   try {
-    return (await store.queues({ prefix: name })).includes(name);
+    return (await store.queues({ prefix: `${name}/` })).includes(name);
   } catch (error) {
     if (error instanceof StoreError && error.kind === 'denied') return true;
     throw error;

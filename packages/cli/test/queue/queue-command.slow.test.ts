@@ -1,11 +1,24 @@
 /** Tests `quorate queue`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
 import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { findLossyNumber } from '../../src/queue/json-numbers.js';
+import { requireQueue } from '../../src/queue/reports.js';
+
+testModes('the check that a queue exists takes one request', async (t, mode) => {
+  await using store = await connect(mode.clientOptions([(await mode.runEtcd(t)).address]));
+  await store.queue('mail').add(1);
+  const calls = (['range', 'txn'] as const).map((name) => t.mock.method(Store.backendOf(store), name).mock);
+  await requireQueue(store, 'mail');
+  assert.deepEqual(
+    calls.map((mock) => mock.callCount()),
+    [1, 0],
+  );
+});
 
 testModes('the queue commands can inspect and modify jobs', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
