@@ -35,7 +35,7 @@ const PROGRAM_ENTRIES = {
 };
 /**
  * The modules that the server and the most common commands load on demand. Each of them loads only the code that it
- * needs.
+ * needs. `program` must come first (chunks.ts).
  */
 const LAZY_PROGRAM_ENTRIES = [
   ...[
@@ -131,6 +131,17 @@ const ASCII_ONLY: Plugin = {
   },
 };
 
+/**
+ * Takes Node.js's own modules from process.getBuiltinModule(). An import runs every getter of such a module, and so
+ * loads parts that no command needs: `node:util` loads the worker threads, and `node:fs` loads readline.
+ */
+function withoutBuiltinImports(code: string): string {
+  return code.replaceAll(/^import (?:(\w[\w$]*),? )?(?:(\{.*\}) )?from ("node:.+");$/gm, (_line, whole, names, id) => {
+    const targets = [whole, names?.replaceAll(' as ', ': ')].filter((target) => target !== undefined);
+    return `const ${targets.map((target) => `${target} = process.getBuiltinModule(${id})`).join(', ')};`;
+  });
+}
+
 /** Writes one bundle, and lists its files. */
 async function write(kind: string, options: InputOptions, lazyEntries: readonly string[] = []): Promise<void> {
   const copied = new Set([LICENSES]);
@@ -167,7 +178,10 @@ const PROGRAM_OPTIONS: InputOptions = {
   plugins: [
     {
       name: 'plain-members',
-      renderChunk: (code, { fileName }) => ({ code: withPlainMembers(code, fileName), map: null }),
+      renderChunk: (code, { fileName }) => ({
+        code: withoutBuiltinImports(withPlainMembers(code, fileName)),
+        map: null,
+      }),
     },
   ],
 };

@@ -9,7 +9,8 @@ import type { OutputChunk, OutputOptions, RolldownOutput } from 'rolldown';
 /**
  * Returns the options for a second pass, given the output of the first. The merged chunks form no cycle, because an
  * entry point that loads a chunk also loads that chunk's imports. The modules of `lazyEntries` are loaded on demand,
- * and count as entry points too.
+ * and count as entry points too. Nearly every start loads the first of them, so all that it shares with the others
+ * goes into one file.
  */
 export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly string[]): OutputOptions {
   const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');
@@ -32,6 +33,16 @@ export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly 
 
   // An entry point keeps its own file.
   for (const { facadeModuleId } of entries) loadedBy.delete(facadeModuleId ?? '');
-  const name = (id: string): string | null => (loadedBy.has(id) ? `shared-${loadedBy.get(id)}` : null);
+  const bitsOf = (matches: (entry: OutputChunk) => boolean): number =>
+    entries.reduce((bits, entry, at) => (matches(entry) ? bits | (1 << at) : bits), 0);
+  const startBit = bitsOf(({ moduleIds }) => moduleIds.includes(lazyEntries[0] ?? ''));
+  const eagerBits = bitsOf(({ isEntry }) => isEntry);
+  const name = (id: string): string | null => {
+    const bits = loadedBy.get(id);
+    if (bits === undefined) return null;
+    return (bits & (startBit | eagerBits)) === startBit && startBit !== 0 && bits !== startBit
+      ? 'start'
+      : `shared-${bits}`;
+  };
   return { codeSplitting: { includeDependenciesRecursively: false, groups: [{ name, debugName: 'shared' }] } };
 }

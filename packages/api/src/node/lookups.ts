@@ -4,7 +4,7 @@
  * Node.js runs only two lookups at a time, and cannot cancel one. While a name server is down, every dial would add a
  * lookup that outlasts the dial's timeout, and the application's own lookups would wait behind the growing backlog.
  */
-import dns, { type LookupAddress } from 'node:dns';
+import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
 type Callback = Parameters<LookupFunction>[2];
@@ -16,7 +16,7 @@ export const sharedLookup: LookupFunction = (name, options, callback) => {
   const callbacks = pendingLookups.get(key) ?? [];
   if (callbacks.push(callback) > 1) return;
   pendingLookups.set(key, callbacks);
-  dns.lookup(name, options, (...result) => {
+  process.getBuiltinModule('node:dns').lookup(name, options, (...result) => {
     pendingLookups.delete(key);
     for (const one of callbacks) one(...result);
   });

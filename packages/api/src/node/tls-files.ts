@@ -2,7 +2,8 @@
  * Reads certificates and keys for members, commands and clients. Each error names the file and the cause, because
  * OpenSSL's own messages name neither. This module needs Node.js, so the package's main entry point does not export it.
  */
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import type * as Crypto from 'node:crypto';
+import type { KeyObject, X509Certificate } from 'node:crypto';
 
 export interface TlsFile {
   /** Path of the file, or name of the option that holds the content. */
@@ -35,7 +36,7 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
 
   const [first, ...others] = blocks.map((block) => {
     try {
-      return new X509Certificate(block);
+      return new (nodeCrypto().X509Certificate)(block);
     } catch (cause) {
       throw unusableFileError(file, 'the file contains a corrupt certificate', cause);
     }
@@ -51,7 +52,7 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
 export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
   const text = file.content.toString('latin1');
   try {
-    return createPrivateKey({ key: file.content, ...(passphrase !== undefined && { passphrase }) });
+    return nodeCrypto().createPrivateKey({ key: file.content, ...(passphrase !== undefined && { passphrase }) });
   } catch (cause) {
     if (ENCRYPTED_KEY.test(text)) {
       const advice = `the key has a passphrase: remove it with "openssl pkey -in ${file.name} -out NEW.key"`;
@@ -166,4 +167,9 @@ export function nearExpiryOf({ file, fromMs, atMs }: Validity): Expiry | undefin
 
 export function describeExpiry({ file, expireAt, isOver }: Omit<Expiry, 'isUrgent'>): string {
   return `the certificate in ${file} ${isOver ? 'expired' : 'expires'} at ${expireAt}: renew it, because new connections require a valid certificate`;
+}
+
+/** Loads node:crypto at its first use, because it would add several milliseconds to every command. */
+function nodeCrypto(): typeof Crypto {
+  return process.getBuiltinModule('node:crypto');
 }

@@ -14,7 +14,6 @@ import { TLS_DIR_FILES } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import loadTls from './node-tls.cjs';
 
 export interface TlsFlags {
   readonly tlsDir?: string;
@@ -108,7 +107,7 @@ function checkedKeyPair(
  * value.
  */
 function identityCheckWithCrl({ name, content }: LoadedTlsFile): typeof nodeTls.checkServerIdentity {
-  const { checkServerIdentity } = loadTls();
+  const { checkServerIdentity } = process.getBuiltinModule('node:tls');
   try {
     const { revoked } = readRevocations(content);
     return (host, certificate) =>

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
-import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import type { ConnectionOptions, SecureContext, SecureContextOptions } from 'node:tls';
 import { checks, describeValue, type OptionChecks } from '@quorate/api/arguments';
 import { invalid, messageOf, unreadableFileError } from '@quorate/api/common';
 import {
@@ -210,6 +210,7 @@ class ReloadingSecureContext {
     const leaf = chain?.[0];
     const anchors = { ...(ca && { ca: parseTrustAnchors(ca) }), allowPartialTrustChain: true };
     // OpenSSL can check revocation lists only along a chain that ends at a root.
+    const { createSecureContext } = process.getBuiltinModule('node:tls');
     const context = createSecureContext({ ...material, ...(material.crl === undefined && anchors) });
     this.#validity = cert && chain && validityOf(cert.name, chain);
     this.certificateProblem = cert && leaf && describeWrongPurpose(cert.name, leaf, 'clientAuth');

@@ -1,6 +1,6 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
-import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
+import type * as Tls from 'node:tls';
 import { inProcessServers } from '@quorate/api/in-process';
 import { rotatingLookup } from '@quorate/api/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
@@ -46,9 +46,11 @@ export function dial(
   // SNI allows only host names, not IP addresses.
   const sni = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = isSecure
-    ? connectSecurely({ ALPNProtocols: ['h2'], ...sni, ...security, ...address })
+    ? nodeTls().connect({ ALPNProtocols: ['h2'], ...sni, ...security, ...address })
     : connectPlainly(address);
-  if (isSecure && process.versions['bun'] !== undefined) verifyIdentity(socket as TLSSocket, address.host, security);
+  if (isSecure && process.versions['bun'] !== undefined) {
+    verifyIdentity(socket as Tls.TLSSocket, address.host, security);
+  }
   socket.setNoDelay(true);
   socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
 
@@ -61,10 +63,10 @@ export function dial(
  * the `checkServerIdentity` option. This listener comes before the connection's, so nothing is sent to the wrong
  * server.
  */
-function verifyIdentity(socket: TLSSocket, host: string, security: TlsConnectOptions): void {
+function verifyIdentity(socket: Tls.TLSSocket, host: string, security: TlsConnectOptions): void {
   if (!(security.rejectUnauthorized ?? process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0')) return;
   socket.once('secureConnect', () => {
-    const verify = security.checkServerIdentity ?? checkServerIdentity;
+    const verify = security.checkServerIdentity ?? nodeTls().checkServerIdentity;
     const problem = verify(security.servername ?? host, socket.getPeerCertificate(true) ?? {});
     if (problem !== undefined) socket.destroy(problem);
   });
@@ -118,3 +120,8 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],
 ]);
+
+/** Loads node:tls at its first use, because it would add several milliseconds to every command. */
+function nodeTls(): typeof Tls {
+  return process.getBuiltinModule('node:tls');
+}
