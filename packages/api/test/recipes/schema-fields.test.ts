@@ -205,7 +205,10 @@ test('a write runs its schema twice once the defaults are known, however many it
   const lines = Array.from({ length: 100 }, () => ({}));
   await stored(schema, lines);
   runs = 0;
-  assert.deepEqual(await stored(schema, lines), Array(100).fill({ unit: 'kg', n: 1 }));
+  assert.deepEqual(
+    await stored(schema, lines),
+    lines.map(() => ({ unit: 'kg', n: 1 })),
+  );
   assert.equal(runs, 2);
 });
 
