@@ -150,7 +150,7 @@ export async function repeats(io: CliIo, name: string, options: ClientFlags): Pr
   print(io, options, found, rows.length === 0 ? 'no repeats\n' : tableWithOptionalColumns(head, [], rows));
 }
 
-/** Fails for a name that nothing uses, which is most likely misspelt. The counts take many requests, so they come last. */
+/** Fails for a name that nothing uses, which is most likely misspelt. The costly counts come last. */
 export async function requireQueue(store: ClientStore, name: string): Promise<void> {
   const queue = store.queue(name);
   if ((await queueMayExist(store, name)) || Object.values(await queue.counts()).some(Boolean)) return;
