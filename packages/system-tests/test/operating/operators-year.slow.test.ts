@@ -91,10 +91,10 @@ async function oneToThree(cluster: ExampleCluster, page: Page): Promise<void> {
   if (MAY_MOUNT) {
     await cluster.run('mkdir disk; mount -t tmpfs -o size=32m none disk; mkdir disk/data; ln -s disk/data node2');
   }
-  await cluster.paste(page.commands('From one server to three', 1));
+  for (const step of [1, 2]) await cluster.paste(page.commands('From one server to three', step));
   await cluster.untilWhole();
   expected.members = 3;
-  for (const step of [3, 4]) await cluster.paste(page.commands('From one server to three', step));
+  for (const step of [4, 5]) await cluster.paste(page.commands('From one server to three', step));
 }
 
 async function fourthMember(cluster: ExampleCluster, page: Page): Promise<void> {

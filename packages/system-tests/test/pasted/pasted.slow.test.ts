@@ -155,6 +155,28 @@ describe("pasting the manual's commands", { skip }, () => {
     });
   }
 
+  for (const system of [undefined, 'systemd'] as const) {
+    it(`the kept files of an earlier repair survive the steps for the next: ${system ?? 'the example'}`, () => {
+      const page = new Page('emergencies/member-differs');
+      const commands = [1, 4].map((step) => page.commands('After a repair', step, system)).join('\n');
+      reader.machine.enter('repaired_twice');
+      const before = reader.machine.files();
+      reader.machine.paste({ commands, functions: '' });
+      assert.deepEqual(reader.machine.files(), before);
+    });
+  }
+
+  it('a failed restart under systemd does not leave --force-new-cluster behind', () => {
+    const { machine } = reader;
+    const commands = new Page('emergencies/lost-majority').commands('Force one member', 2, 'systemd');
+    machine.enter('survivor');
+    machine.change('make_members_real');
+    const { calls, hasSucceeded } = machine.paste({ commands, functions: '' }, 'systemctl restart quorate');
+
+    assert.ok(calls.includes('systemctl restart quorate') && !hasSucceeded);
+    assert.ok(!existsSync(path.join(machine.root, 'run/systemd/system/quorate.service.d/force.conf')));
+  });
+
   it('the settings for S3 stay as comments when the backup goes to a share', () => {
     const file = path.join(reader.machine.root, 'etc/quorate/backup.env');
     reader.machine.enter('stopped');

@@ -4,7 +4,7 @@ import type { WORLDS } from './machine.js';
 
 export interface Procedure {
   /** The situation in worlds.sh in which the reader begins. */
-  readonly world: (typeof WORLDS)[number];
+  readonly world: (typeof WORLDS)[number] | 'differing';
   readonly blocks: readonly string[];
   /** The lines with which the reader has begun the shell. */
   readonly functions?: string;
@@ -41,6 +41,15 @@ function emergencies(system?: 'systemd'): (readonly [string, Procedure])[] {
       safeguards: [/save .* node\d\.\d+\.db$/],
       danger: /^kill \d|^systemctl restart/,
       mayRepeat: true,
+    },
+    'ending the alarm CORRUPT': {
+      world: 'differing',
+      blocks: [
+        ...steps('emergencies/member-differs', 'The alarm CORRUPT', [1], system),
+        ...steps('emergencies/member-differs', 'The alarm CORRUPT', [4]),
+      ],
+      safeguards: [/^quorate snapshot save/, /^quorate check/],
+      danger: /^quorate disarm/,
     },
     'ending a second cluster': {
       world: 'running',
@@ -99,6 +108,18 @@ export const PROCEDURES: ReadonlyMap<string, Procedure> = new Map<string, Proced
       world: 'survivor',
       blocks: steps('restoring', 'Force the survivor', [1, 2, 4, 5]),
       safeguards: [/availableReplicas/, / exec /, /^tar -tf/, /get pvc\//],
+      danger: /^deleted |--force-new-cluster/,
+    },
+  ],
+  [
+    'forcing a pod whose image has no tar',
+    {
+      world: 'survivor',
+      blocks: [
+        ...steps('../reference/rare-cases-of-servers', 'Force a pod whose image has no tar', [0]),
+        ...steps('restoring', 'Force the survivor', [4, 5]),
+      ],
+      safeguards: [/persistentVolumeClaimName/, /readyToUse/, /availableReplicas/, /get pvc\//],
       danger: /^deleted |--force-new-cluster/,
     },
   ],

@@ -7,6 +7,7 @@
 #   hundreds of pastes are too slow. ExampleCluster.paste() pastes such blocks twice at real members, for
 #   operators-year.slow.test.ts and member-differs.slow.test.ts.
 # - `quorate status` while $STATE has the file no-quorum, because the test's cluster keeps its leader. Those tests cover it too.
+# - `quorate check` and `quorate disarm` while $STATE has the file differs, because the test's members are equal.
 # - helm and kubectl, because so is a new release for each paste. Namespace.follow() pastes twice with the real ones, for
 #   chart-kubernetes.slow.test.ts.
 # - systemctl, docker, crictl, npm, quorate-etcd as a service, and the programs for users, groups and mounts, because they would change
@@ -25,7 +26,8 @@ attempt() {
   local word
   echo "$*" >> "$STATE/calls"
   if [[ $* = "$FAILING" ]]; then : > "$STATE/failed"; return 1; fi
-  if [[ -e $STATE/failed && $* =~ $HARMFUL ]]; then fault "it goes on with: $*"; fi
+  # The file with --force-new-cluster must go after a failure too.
+  if [[ -e $STATE/failed && $* =~ $HARMFUL && $* != rm*/force.conf ]]; then fault "it goes on with: $*"; fi
   # Patterns, keys and paths in containers also begin with a slash.
   if [[ ! $* =~ ^(awk|sed|grep|etcdctl|kubectl|docker|quorate\ undo)\  ]]; then
     for word; do
@@ -98,6 +100,8 @@ fake_quorate() {
   local directory
   directory=$(option --data-dir "$@" || option --env-file "$@")
   directory=${directory%.env}
+  if [[ -e $STATE/differs && $1 = check ]]; then echo "node1 has data that differs from the majority's" >&2; return 1; fi
+  if [[ -e $STATE/differs && $1 = disarm ]]; then real rm "$STATE/differs"; return; fi
   case "$1 $2" in
     serve*) is_in_use "$directory" || echo "$directory" > "$STATE/running/$BASHPID" ;;
     'member remove') ;;

@@ -79,11 +79,24 @@ survivor() {
   touch "$STATE/no-quorum"
 }
 
+# The alarm CORRUPT is on, and a majority agrees again.
+differing() {
+  running
+  touch "$STATE/differs"
+}
+
+# The reader has kept the files of one repair, and the member has been repaired again.
+repaired_twice() {
+  running
+  data {node1.former-data,"$ROOT/var/lib/quorate/former-data"}/1.log
+}
+
 # A procedure is half done: the move from etcd before the exchange of the directories, and the restore or the force in Kubernetes.
 moving() {
   stopped
   mv "$ROOT"/etc/kubernetes/manifests/*.yaml .
-  mkdir node1.former-data "$ROOT/var/lib/quorate/former-data"
+  mv node1/former-data node1.former-data
+  mv "$ROOT"/var/lib/quorate/{member/,}former-data
   touch "$STATE/no-pods" "$ROOT/kubernetes/pod/quorate-restore"
   printf '%s\n' pvc/data-quorate-{0,1,2} pod/quorate-restore > "$STATE/labels/replace"
   echo "pvc/data-$SURVIVOR" > "$STATE/labels/survivor"

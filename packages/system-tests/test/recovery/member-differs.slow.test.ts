@@ -49,7 +49,7 @@ test('the runbook for a diverged member can be followed using only the quorate C
     await alarmStep(2);
     await checkSays(1, 'node1 has data that differs');
     assert.match(await alarmStep(3), /node1 has data that differs from the majority's/);
-    assert.match(await alarmStep(4), /^cleared the CORRUPT alarm/);
+    assert.match(await alarmStep(4), /^cleared the CORRUPT alarm/m);
     await areSound();
     assert.match(await afterRepair(1), /all 3 members are equal/);
     assert.match(await afterRepair(2), /differs from that of the majority/);
@@ -62,6 +62,7 @@ test('the runbook for a diverged member can be followed using only the quorate C
       await raiseAlarm();
       assert.match(await alarmStep(3), /no majority agrees/);
       await saveAll();
+      assert.equal(await alarmStep(4), '', 'the alarm is cleared without a majority');
       const differences = await alarmStep(5);
       assert.equal(differences.match(/^< .*flipped/gm)?.length, 2, differences);
       assert.match(differences, /The alarm CORRUPT was on/);
