@@ -1,4 +1,4 @@
-/** Follows "From one embedded member to three" in docs/operating/growing.md, with a process for each member. */
+/** Follows "Grow an embedded member to three" in the reference, with a process for each member. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { userFolder } from './user-folder.js';
 
-const PAGE = readFileSync(new URL('../../../../docs/operating/growing.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../../docs/reference/rare-cases-of-servers.md', import.meta.url), 'utf8');
 const [FIRST = '', SECOND = '', FINAL = ''] = Array.from(PAGE.matchAll(/```js\n([^]*?)```/g), ([, code]) => code);
 const THIRD = SECOND.replace('data-2', 'data-3').replace('node2', 'node3').replace(':21002', ':21003');
 

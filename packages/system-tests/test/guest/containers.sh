@@ -51,6 +51,17 @@ eventually prints '^1 healthy$' docker inspect --format '{{.RestartCount}} {{.St
 prints '^b.d$' etcdctl --endpoints localhost:2379 get --print-value-only a z
 eventually all_healthy
 
+## A backup file replaces the data in all volumes
+log_in deploy/compose/.env
+export COMPOSE_FILE=deploy/compose/compose.yaml
+compose exec -T node1 quorate snapshot save - > backup.db
+chmod 644 backup.db
+prints OK etcdctl --endpoints localhost:2379 put e f
+manual 'Restore into the volumes of Compose' 1 ../reference/rare-cases-of-servers
+manual 'Restore into the volumes of Compose' 2 ../reference/rare-cases-of-servers
+eventually all_healthy
+prints '^b.d$' etcdctl --endpoints localhost:2381 get --print-value-only a z
+
 ## The status calls a stopped container unreachable
 log_in deploy/compose/.env
 prints leader compose exec -T node1 quorate status

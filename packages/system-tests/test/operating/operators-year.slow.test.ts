@@ -287,7 +287,7 @@ async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<vo
 
 async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'saved');
-  await cluster.paste(page.commands('Save and restore'));
+  await cluster.paste(new Page('../reference/rare-cases-of-servers').commands('Save and restore'));
   await stopAndMoveAside(cluster);
   const restoring = pageOf('restoring');
   await cluster.paste(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
