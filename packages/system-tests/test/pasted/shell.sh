@@ -75,7 +75,7 @@ fake_mv() {
 fake_systemctl() {
   case $* in
     'stop etcd' | 'stop quorate') real rm -f "$STATE/running/$2" ;;
-    'start quorate' | 'restart quorate') echo "$ROOT/var/lib/quorate/member" > "$STATE/running/quorate" ;;
+    'start quorate' | 'restart quorate') echo "$ROOT/var/lib/quorate/member" >| "$STATE/running/quorate" ;;
     'is-active quorate') if [[ -e $STATE/running/quorate ]]; then echo active; else echo inactive; fi ;;
   esac
 }
