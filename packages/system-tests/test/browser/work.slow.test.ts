@@ -343,3 +343,28 @@ browserTest(
     await page.getByLabel('Details').getByText('its only part').waitFor();
   },
 );
+
+browserTest('a new address stays if it arrives just before the queue page stores its tab', async ({ store, open }) => {
+  await store.queue('race/left').add(0);
+  await store.queue('race/wanted').add('the wanted value', { id: 'job' });
+  const page = await open('queues');
+  await page.getByRole('table', { name: 'Queues' }).waitFor();
+
+  // Preact runs effects from a timer that it sets in the next frame. This script runs them as soon as the tabs appear,
+  // between the change of the address and the browser's report of it.
+  await page.evaluate(`{
+      const { requestAnimationFrame, setTimeout } = window;
+      let onFrame;
+      window.requestAnimationFrame = (callback) => requestAnimationFrame((onFrame = callback));
+      new MutationObserver((_, observer) => {
+        if (!document.querySelector('[aria-label="State of the jobs"]')) return;
+        observer.disconnect();
+        location.hash = '#/queues?name=race/wanted&job=job';
+        window.setTimeout = (callback) => callback();
+        onFrame();
+        window.setTimeout = setTimeout;
+      }).observe(document.body, { childList: true, subtree: true });
+      location.hash = '#/queues?name=race/left';
+    }`);
+  await page.getByLabel('Details').getByText('the wanted value').waitFor();
+});

@@ -19,10 +19,15 @@ function parse(hash: string): Route {
   return { page: page || 'overview', params: Object.fromEntries(new URLSearchParams(query)) };
 }
 
-const current = signal(parse(location.hash));
-addEventListener('hashchange', () => {
-  current.value = parse(location.hash);
-});
+/** The address of the view that the page shows. */
+let shownHash = location.hash;
+const current = signal(parse(shownHash));
+
+function showAddress(): void {
+  shownHash = location.hash;
+  current.value = parse(shownHash);
+}
+addEventListener('hashchange', showAddress);
 
 export const route: ReadonlySignal<Route> = current;
 
@@ -40,11 +45,14 @@ export function navigate(page: string, params: Params = {}, { replace = false }:
   const address = href(page, params);
   if (address === location.hash) return;
   history[replace ? 'replaceState' : 'pushState'](null, '', address);
-  current.value = parse(address);
+  showAddress();
 }
 
 /** Changes some parameters of the present page, and keeps the others. */
 export function setParams(changes: Params, options: { replace?: boolean } = {}): void {
+  // The browser reports a click on a link, or on Back, only after it has changed the address. An effect of the old view
+  // may run in between, and would bring that view back.
+  if (location.hash !== shownHash) return;
   const { page, params } = current.peek();
   navigate(page, { ...params, ...changes }, options);
 }
