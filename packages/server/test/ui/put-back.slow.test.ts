@@ -238,6 +238,21 @@ test('the preview of a large deletion continues at its cursor', async (t) => {
   assert.deepEqual([first.keys, first.next.text, second.keys, second.next], [1, 'a/1', 1, undefined]);
 });
 
+test('a restore in steps names a kept key that has gained a TTL, but no new key with a TTL', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, 3, 'g');
+  const seenRevision = await fill(store, 3, 'b');
+  for (const key of ['a/2', 'a/session']) await store.kv.put(key, 'newer', { ttlMs: 60_000 });
+
+  const strict = { prefix: 'a/', revision, seenRevision };
+  assert.equal(await page.outcome('keys/restore', strict), '409 conflict');
+  const request = { ...strict, keepsNewer: true, namesAllNewer: true };
+  const first = await page.call('keys/restore', request);
+  const last = await page.call('keys/restore', { ...request, from: first.next });
+  assert.deepEqual([first.restored, last.restored, last.next], [1, 1, undefined]);
+  assert.deepEqual([last.newer?.count, last.newer?.keys[0].text], [1, 'a/2']);
+});
+
 test('a restore in steps names each kept key once, even one that its preview did not show', async (t) => {
   const { page, store } = await runPage(t);
   const revision = await fill(store, 4, 'g');

@@ -112,14 +112,19 @@ function* planStep(
 
   // A key that was right in the preview may be wrong by now. Here and below, the first step checks for all steps, so
   // that a refusal comes before any write. Each later step checks only its own keys.
-  const findNewer = (first: Key): IncrementalTask<Key | undefined> =>
-    visit(view, { ...given, seenRevision: view.revision }, first, {
-      visit: (one) => {
-        if (stateOf(view, given, one) === 'newer') step.newer.add(one.key);
-        return first === '' || next === undefined || one.key < next;
-      },
-      shouldStop: () => false,
-    });
+  function* findNewer(first: Key): IncrementalTask<void> {
+    // A key that has gained a lease is skipped in the present state, so only the preview's differences reveal it.
+    const coversOtherSteps = first === '' && (given.from !== '' || next !== undefined);
+    for (const seenRevision of coversOtherSteps ? [view.revision, given.seenRevision] : [view.revision]) {
+      yield* visit(view, { ...given, seenRevision }, first, {
+        visit: (one) => {
+          if (stateOf(view, given, one) === 'newer') step.newer.add(one.key);
+          return first === '' || next === undefined || one.key < next;
+        },
+        shouldStop: () => false,
+      });
+    }
+  }
   if (given.keepsNewer !== true) {
     yield* findNewer(given.from);
     if (step.newer.size > 0) throw conflict(CHANGED, newerKeysOf(step.newer));
