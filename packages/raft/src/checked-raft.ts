@@ -16,6 +16,7 @@ import {
   checkRecord,
   throwInvalidArgument,
 } from './checks.js';
+import type { StoredRaft } from './common/stored-raft.js';
 import type {
   ConfigChange,
   ConfigState,
@@ -36,7 +37,7 @@ export class CheckedRaft extends Raft {
    * @throws RangeError if a setting or a field of `initial` is invalid.
    */
   constructor(config: RaftConfig, initial: InitialState) {
-    super(checkedConfig(config, initial), initial);
+    super(checkedConfig(config, initial), withCheckedEntries(initial));
   }
 
   override step(message: Message): void {
@@ -102,14 +103,14 @@ export class CheckedRaft extends Raft {
 }
 
 /**
- * Creates a Raft instance. The config and the initial state are validated, but the arguments of later method calls are
- * not.
+ * Creates a Raft instance. The config and the initial state are validated, but its entries and the arguments of later
+ * method calls are not.
  */
-export function openRaft(config: RaftConfig, initial: InitialState): Raft {
+export function openRaft(config: RaftConfig, initial: StoredRaft): Raft {
   return new Raft(checkedConfig(config, initial), initial);
 }
 
-function checkedConfig(config: RaftConfig, initial: InitialState): RaftConfig {
+function checkedConfig(config: RaftConfig, initial: StoredRaft): RaftConfig {
   checkRecord('config', config);
   checkInitial(initial);
   const { random } = config;
@@ -159,9 +160,9 @@ function checkMessage(message: Message): void {
   else if (type === 'append') checkEntries('entries', message.entries, message.previousIndex, message.previousTerm);
 }
 
-function checkInitial(initial: InitialState): void {
+function checkInitial(initial: StoredRaft): void {
   checkRecord('initial', initial);
-  const { hardState, applied, compacted, entries } = initial;
+  const { hardState, applied, compacted } = initial;
   checkRecord('hardState', hardState);
   checkInteger('hardState.term', hardState.term);
   checkInteger('hardState.vote', hardState.vote);
@@ -170,7 +171,11 @@ function checkInitial(initial: InitialState): void {
   checkRecord('compacted', compacted);
   checkInteger('compacted.index', compacted.index);
   checkInteger('compacted.term', compacted.term);
-  checkEntries('entries', entries, compacted.index, compacted.term);
+}
+
+function withCheckedEntries(initial: InitialState): InitialState {
+  checkEntries('entries', initial.entries, initial.compacted.index, initial.compacted.term);
+  return initial;
 }
 
 /**

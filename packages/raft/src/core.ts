@@ -6,10 +6,10 @@
  * collects output.
  */
 import { assert } from '@quorate/common/assert';
+import type { StoredRaft } from './common/stored-raft.js';
 import {
   type ConfigState,
   type HardState,
-  type InitialState,
   type MemberId,
   type Message,
   NO_MEMBER,
@@ -176,7 +176,7 @@ export class Core {
   readonly matchOf = (id: MemberId): number => this.progress.get(id)?.match ?? 0;
   readonly voteOf = (id: MemberId): boolean | undefined => this.votes.get(id);
 
-  constructor(options: RaftConfig, initial: InitialState) {
+  constructor(options: RaftConfig, initial: StoredRaft) {
     const { hardState, applied, compacted, entries } = initial;
     this.options = options;
     this.id = options.id;

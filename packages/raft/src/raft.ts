@@ -17,11 +17,11 @@
  * core.ts and log.ts contain the state.
  */
 import { assert } from '@quorate/common/assert';
+import type { StoredRaft } from './common/stored-raft.js';
 import {
   type ConfigChange,
   type ConfigState,
   type Entry,
-  type InitialState,
   type MemberId,
   type Message,
   NO_MEMBER,
@@ -73,7 +73,7 @@ export class Raft {
   readonly core: Core;
 
   /** @throws RangeError if a setting is invalid. Fails an assertion if `initial` is inconsistent. */
-  constructor(config: RaftConfig, initial: InitialState) {
+  constructor(config: RaftConfig, initial: StoredRaft) {
     checkRaftConfig(config);
     this.core = new Core(config, initial);
     becomeFollower(this.core, this.core.term, NO_MEMBER);

@@ -138,7 +138,7 @@ export class Replica implements NetworkInput {
     this.#raft = openMemberRaft(options, limits, io, recovered.initial, () => this.#state);
     this.directoryIds = new DirectoryIdTracker(options, this);
     this.#raft.core.firstEntry = () => this.directoryIds.firstEntry(this.#peers.directoryIds);
-    this.window.appendedAll(recovered.initial.entries);
+    for (const { index, data } of recovered.initial.entries) this.window.appended(index, data.length);
 
     this.#persistence = new Persistence({
       raft: this.#raft,

@@ -108,10 +108,31 @@ const OVERWRITER = `
   console.log(revision);
 `;
 
+/**
+ * A script that prints by how many MiB the live heap has grown when Raft takes the first recovered entry. V8 may give
+ * up at three quarters of a small heap's limit, so a limit alone cannot measure that.
+ */
+const RESTARTER = `
+  import { setFlagsFromString } from 'node:v8';
+  import { runInNewContext } from 'node:vm';
+  import { open } from ${urlOf('index')};
+  import { PackedEntries } from ${JSON.stringify(new URL('log/packed-entries.js', import.meta.resolve('@quorate/raft')).href)};
+  setFlagsFromString('--expose-gc');
+  const liveMib = () => (runInNewContext('gc')(), process.memoryUsage().heapUsed / 2 ** 20);
+  const [before, { push }] = [liveMib(), PackedEntries.prototype];
+  PackedEntries.prototype.push = function (entry) {
+    console.log(liveMib() - before);
+    (PackedEntries.prototype.push = push).call(this, entry);
+  };
+  await (await open({ dir: process.argv[1] })).close();
+`;
+
 test('a member can restart even if its log entries would not all fit in the heap at once', async (t) => {
   const dir = folderFor(t);
   assert.equal(await inHeap(HEAP_MIB, OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
   assert.equal(await inHeap(HEAP_MIB, OVERWRITER, dir, '0'), 1 + TINY_PUTS);
+  const grownMib = (await inHeap(HEAP_MIB, RESTARTER, dir)) as number;
+  assert.ok(grownMib < 6, `${grownMib} MiB`);
 });
 
 const TRANSACTIONS = 110_000;

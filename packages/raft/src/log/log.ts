@@ -22,6 +22,7 @@
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 import { LostEntriesError } from '../common/lost-entries.js';
+import type { EntryList } from '../common/stored-raft.js';
 import type { Entry, EntryType, HardState, SnapshotMetadata } from '../common/types.js';
 import { PackedEntries } from './packed-entries.js';
 import { type PendingLogWrite, WriteQueue } from './writes.js';
@@ -65,7 +66,7 @@ export class RaftLog {
   /** See RaftConfig.entryBytesMin. */
   readonly #entryBytesMin: number;
 
-  constructor(compacted: LogPosition, entries: readonly Entry[], applied: number, commit: number, entryBytesMin = 0) {
+  constructor(compacted: LogPosition, entries: EntryList, applied: number, commit: number, entryBytesMin = 0) {
     this.#entryBytesMin = entryBytesMin;
     this.compactedIndex = compacted.index;
     this.compactedTerm = compacted.term;
@@ -80,6 +81,7 @@ export class RaftLog {
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,
     );
 
+    this.#entries = [];
     let previous = compacted;
     for (const entry of entries) {
       assert(
@@ -88,8 +90,8 @@ export class RaftLog {
       );
       previous = entry;
       if (entry.index <= applied) this.#packed.push(entry);
+      else this.#entries.push(entry);
     }
-    this.#entries = entries.slice(applied - compacted.index);
 
     this.applied = applied;
     this.handedToApply = applied;

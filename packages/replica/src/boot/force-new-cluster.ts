@@ -22,10 +22,10 @@ import {
   decodeConfigChange,
   type Entry,
   encodeConfigChange,
-  type InitialState,
   isVoter,
   type MemberId,
 } from '@quorate/raft';
+import type { StoredRaft } from '@quorate/raft/internal';
 import type { WalBatch } from '@quorate/wal';
 import { removalContext } from '../members/member-list.js';
 
@@ -46,7 +46,7 @@ export interface ForcedStartState {
   readonly timeMs: number;
 }
 
-export function planSoleMember(initial: InitialState, self: MemberId, start: ForcedStartState): SoleMemberPlan {
+export function planSoleMember(initial: StoredRaft, self: MemberId, start: ForcedStartState): SoleMemberPlan {
   let { config } = initial.applied;
   let last = initial.compacted.index;
   for (const entry of initial.entries) {

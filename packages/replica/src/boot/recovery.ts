@@ -6,8 +6,8 @@
  */
 
 import type { Disk, Platform, Tracer } from '@quorate/io';
-import type { Entry, InitialState } from '@quorate/raft';
-import type { LogPosition } from '@quorate/raft/internal';
+import type { Entry } from '@quorate/raft';
+import type { LogPosition, StoredRaft } from '@quorate/raft/internal';
 import type { StateMachine } from '@quorate/state-machine';
 import {
   type EntryRun,
@@ -29,7 +29,7 @@ const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 /** The contents of the data directory. */
 export interface RecoveredState {
   readonly state: ReplicatedState;
-  readonly initial: InitialState;
+  readonly initial: StoredRaft;
   readonly wal: Wal;
   /** The newest durable snapshot. */
   readonly snapshot: SnapshotFile | undefined;
@@ -85,9 +85,9 @@ export function* recover(
   const recovered = step.value;
   if (recovered.tornTail !== undefined) io.trace.event('log-torn-tail', { ...recovered.tornTail });
 
-  const entries = [...recent.entries(), ...recovered.entries];
+  const entries = recent.followedBy(recovered.entries);
   const { hardState } = recovered;
-  const initial: InitialState = {
+  const initial: StoredRaft = {
     hardState: { ...hardState, commit: Math.max(hardState.commit, state.appliedIndex) },
     applied: state.position,
     compacted: recent.before,
@@ -182,8 +182,27 @@ class RecentEntries {
     this.#before = before;
   }
 
-  *entries(): Generator<Entry, void> {
-    for (const { run } of this.#runs) yield* run;
+  /**
+   * Returns the buffered entries and `rest`, and makes an entry's object only on demand. The objects of a full buffer
+   * of tiny entries would take 11 MiB of the heap, which the running member did not need.
+   */
+  followedBy(rest: readonly Entry[]): StoredRaft['entries'] {
+    const lists = [...this.#runs.map(({ run }) => run), rest];
+    const length = lists.reduce((sum, list) => sum + list.length, 0);
+    return {
+      length,
+      at(position: number): Entry | undefined {
+        let offset = position < 0 ? length + position : position;
+        for (const list of lists) {
+          if (offset >= 0 && offset < list.length) return list.at(offset);
+          offset -= list.length;
+        }
+        return undefined;
+      },
+      *[Symbol.iterator](): Generator<Entry, void> {
+        for (const list of lists) yield* list;
+      },
+    };
   }
 
   /** The log position just before the oldest buffered entry. */

@@ -7,7 +7,8 @@
  * because its log is too short, the next one tries. After a restart, the last leader goes first: it has the longest
  * log, and need not wait for another leader's heartbeat. Members whose priority is below the default go last.
  */
-import { type ConfigState, type InitialState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
+import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
+import type { StoredRaft } from '@quorate/raft/internal';
 import { PRIORITY_DEFAULT } from '../common/limits.js';
 
 /** Term of the bootstrap entries. This term never has a leader. */
@@ -37,7 +38,7 @@ interface ElectionOptions {
   readonly priority?: number;
 }
 
-type StoredRaftState = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
+type StoredRaftState = Pick<StoredRaft, 'hardState' | 'compacted' | 'entries'>;
 
 export class FirstElection {
   readonly #self: MemberId;

@@ -132,7 +132,7 @@ export class ClusterRules {
       const sameTerm = hardState.term === durable.term;
       require(!sameTerm || durable.vote === 0 || hardState.vote === durable.vote, rule, text);
       if (durable.lastIndex > compacted.index) {
-        const entry = entries[durable.lastIndex - compacted.index - 1];
+        const entry = entries.at(durable.lastIndex - compacted.index - 1);
         require(entry?.term === durable.lastTerm, rule, text);
       }
     }
