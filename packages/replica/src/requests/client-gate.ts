@@ -47,8 +47,8 @@ export type CallPurpose = 'data' | 'status' | 'backup' | 'local-backup';
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
   readonly isAuthRequired?: boolean | undefined;
-  /** Returns true while the gate must also stay closed if root has disabled authentication since. */
-  readonly needsAuthNow?: (() => boolean) | undefined;
+  /** With `isAuthRequired`, also closes the gate whenever root has disabled authentication since. */
+  readonly isPortExposed?: boolean | undefined;
   /** Returns true while the member has stopped serving because of a second cluster (second-cluster.ts). */
   readonly isYielding?: (() => boolean) | undefined;
 }
@@ -75,17 +75,17 @@ export class ClientGate {
   readonly #door: GatedDoor;
   readonly #isAuthRequired: boolean;
   readonly #isYielding: () => boolean;
-  readonly #needsAuthNow: (() => boolean) | undefined;
+  readonly #isPortExposed: boolean;
 
   /** `door` must be `member.door` itself, not a view restricted to one user. */
   constructor(
     door: GatedDoor,
-    { isAuthRequired = false, isYielding = (): boolean => false, needsAuthNow }: ClientGateOptions = {},
+    { isAuthRequired = false, isYielding = (): boolean => false, isPortExposed = false }: ClientGateOptions = {},
   ) {
     this.#door = door;
     this.#isAuthRequired = isAuthRequired;
     this.#isYielding = isYielding;
-    this.#needsAuthNow = needsAuthNow;
+    this.#isPortExposed = isPortExposed;
   }
 
   get isOpen(): boolean {
@@ -100,7 +100,7 @@ export class ClientGate {
   get awaitsAuth(): boolean {
     if (!this.#isAuthRequired) return false;
     const { isEnabled, tokenKey } = this.#door.rights().auth;
-    return tokenKey.length === 0 || (!isEnabled && this.#needsAuthNow?.() === true);
+    return tokenKey.length === 0 || (!isEnabled && this.#isPortExposed);
   }
 
   /**

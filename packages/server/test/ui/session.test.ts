@@ -1,8 +1,11 @@
 /** Logging in to the web page and out of it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { op } from '@quorate/api';
+import { type ServedDoor, UserDoor } from '@quorate/member/serving';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { runPage } from '@quorate/testkit/servers/page-calls';
+import { logoutRecordOf } from '../../src/auth/logouts.js';
 import { QUORATE_VERSION } from '../../src/index.js';
 
 test('a session has root permissions when authentication is disabled', async (t) => {
@@ -53,4 +56,32 @@ test('a read-only page records a logout too, in a key that outlasts the token an
   const rights = store.door.rights();
   const author = { user: 'anna', revision: rights.auth.revision };
   assert.equal(rights.refusalOf(author, { kind: 'lease-revoke', lease }), 'permission-denied');
+});
+
+test('a logout outlasts the deletion of its key', async (t) => {
+  const { page, store } = await runPage(t, { users: { anna: {} } });
+  const [anna, other] = [await page.logIn('anna'), await page.logIn('anna')];
+  await anna.call('logout');
+  await store
+    .txn()
+    .do(op.delete({ prefix: 'quorate/' }))
+    .commit();
+  assert.equal((await anna.call('session')).isLoginNeeded, true);
+  assert.equal((await other.call('session')).user, 'anna');
+});
+
+test("a user's lease with the id of a logout neither ends the login nor prevents the logout", async (t) => {
+  const { page, store } = await runPage(t, { users: { anna: {} } });
+  const { token } = await page.call('login', { name: 'anna', password: PASSWORD });
+  const anna = page.with({ authorization: `Bearer ${token}` });
+  const { lease } = logoutRecordOf(token);
+  const door = new UserDoor(store.door as ServedDoor, { user: 'anna', revision: undefined });
+  const operation = { kind: 'lease-grant', lease, ttlSeconds: 60, timeMs: 0 } as const;
+  await new Promise((resolve) => door.execute({ operation, limits: undefined }, resolve));
+  await store.kv.put('later', '');
+  assert.equal((await anna.call('session')).user, 'anna');
+
+  await anna.call('logout');
+  await store.leases.revoke(lease);
+  assert.equal((await anna.call('session')).isLoginNeeded, true);
 });

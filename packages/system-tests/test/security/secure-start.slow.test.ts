@@ -73,8 +73,13 @@ it('a root password does not open a port while authentication is disabled', { sk
   const status = (url = '/key/a', flags = ''): Promise<string> =>
     machines.run(1, `curl -so /dev/null -w '%{http_code}' ${flags} 10.0.0.1:2379${url}`);
 
+  const disable = 'quorate auth disable --user root:a-good-password --endpoint 10.0.0.1:2379';
   await serve('', /"msg":"ready"/, async () => {
-    await machines.run(0, 'quorate auth disable --user root:a-good-password --endpoint 10.0.0.1:2379');
+    assert.match(await machines.run(0, `${disable} 2>&1 || echo refused`), /QUORATE_TRUSTED_NETWORK=true\nrefused/);
+    assert.equal(await status(), '401');
+  });
+  await serve('QUORATE_TRUSTED_NETWORK=true', /"msg":"ready"/, async () => {
+    await machines.run(0, disable);
     assert.equal(await status(), '404');
   });
   await serve('', /QUORATE_TRUSTED_NETWORK=true/, async () => {
@@ -85,6 +90,32 @@ it('a root password does not open a port while authentication is disabled', { sk
     assert.equal(await status('/register-follower', `${json} -d '${body}'`), '403');
   });
   await serve('QUORATE_TRUSTED_NETWORK=true', /"msg":"ready"/, async () => assert.equal(await status(), '404'));
+});
+
+it('an exposed member serves nobody while another has authentication disabled', {
+  skip: WITHOUT_MACHINES,
+}, async (t) => {
+  const machines = await Machines.create(t, ['exposed', 'trusting']);
+  const secrets = 'QUORATE_ROOT_PASSWORD=a-good-password QUORATE_JOIN_TOKEN=a-join-token-that-is-long-enough-for-it';
+  const servers = ['', 'QUORATE_TRUSTED_NETWORK=true'].map((variables, at) =>
+    machines.start(
+      at,
+      `exec env ${secrets} ${variables} quorate serve --name m${at} --data-dir data${at} --listen 10.0.0.${at + 1}:2379 ` +
+        `--peer-listen 10.0.0.${at + 1}:2380 --bootstrap-expect 2 --join 10.0.0.1:2379,10.0.0.2:2379`,
+    ),
+  );
+  const evidence = (): string => servers.map(({ output }) => output).join('');
+  await waitUntil(() => servers.every(({ output }) => output.includes('"msg":"ready"')), 'both are ready', {
+    evidence,
+  });
+  const status = (flags = ''): Promise<string> =>
+    machines.run(1, `curl -so /dev/null -w '%{http_code}' ${flags} 10.0.0.1:2379/key/a`);
+
+  await machines.run(1, 'quorate auth disable --user root:a-good-password --endpoint 10.0.0.2:2379');
+  await waitUntil(async () => (await status()) !== '401', 'the exposed member has the change');
+  assert.equal(await status(), '503');
+  await machines.run(1, 'quorate auth enable --endpoint 10.0.0.2:2379');
+  await waitUntil(async () => (await status('-u root:a-good-password')) === '404', 'the exposed member serves again');
 });
 
 const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {

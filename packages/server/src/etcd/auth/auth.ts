@@ -30,6 +30,14 @@ const CANNOT_SIGN_TOKENS: RpcFailure = {
   message: 'auth: verifying-only mode',
 };
 
+const WOULD_OPEN_PORT: RpcFailure = {
+  code: GRPC_CODES.FAILED_PRECONDITION,
+  refusal: 'Rejected',
+  message:
+    "etcdserver: without authentication, anybody who reaches this member's port could read and write all keys. " +
+    'If you trust every machine of the network, first restart all members with QUORATE_TRUSTED_NETWORK=true',
+};
+
 /** The error for a request with only `hashedPassword`. Ignoring that field would silently set the empty password. */
 const ADDED_WITHOUT_PASSWORD = 'the user was added without a password, and cannot get one: add a new user instead';
 const HASHED_PASSWORD_UNSUPPORTED = 'the "hashedPassword" field is not supported: send "password" instead';
@@ -61,7 +69,10 @@ export class AuthService {
       unary(methods.AuthEnable, (_, _call, reply) =>
         this.#change({ change: 'enable', tokenKey: newTokenKey() }, reply),
       ),
-      unary(methods.AuthDisable, (_, _call, reply) => this.#change({ change: 'disable' }, reply)),
+      unary(methods.AuthDisable, (_, _call, reply) => {
+        if (this.#callers.reliesOnAuth) reply.fail(WOULD_OPEN_PORT);
+        else this.#change({ change: 'disable' }, reply);
+      }),
       unary(methods.Authenticate, ({ name, password }, call, reply) => this.#logIn(name, password, call, reply)),
     ];
   }
