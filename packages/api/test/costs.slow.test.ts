@@ -34,6 +34,8 @@ const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> =
   '`kv.create()`': ({ kv }, round) => kv.create(`new/${round}`, VALUE),
   '`kv.increment()`': ({ kv }) => kv.increment('count'),
   '`kv.increment()` with `max`': ({ kv }) => kv.increment('count', { max: 1_000 }),
+  '`kv.expire()` of a small value': ({ kv }) => kv.expire('count', HOUR_MS),
+  '`kv.expire()` of a large value, after the first': ({ kv }) => kv.expire('a', HOUR_MS),
   '`kv.delete()`': ({ kv }) => kv.delete('a'),
   '`txn()` with only a condition': (store) => store.txn().when(when.exists('a')).commit(),
   '`txn()` with a condition and a put': (store) => store.txn().when(when.exists('a')).do(op.put('a', VALUE)).commit(),

@@ -26,9 +26,12 @@ test('a new worker starts in a full store', async (t) => {
 });
 
 test('expire() works in a full store', async () => {
-  const store = testStore({ quotaBytes: 50_000 });
-  await fill(store);
-  assert.equal(await store.kv.expire('filler/0', 1_000), true);
-  await store.clock.advance(2_000);
-  assert.equal(await store.kv.get('filler/0'), undefined);
+  for (const value of ['small', 'large'.repeat(1_000)]) {
+    const store = testStore({ quotaBytes: 50_000 });
+    await store.kv.put('key', value);
+    await fill(store);
+    assert.equal(await store.kv.expire('key', 1_000), true);
+    await store.clock.advance(2_000);
+    assert.equal(await store.kv.get('key'), undefined);
+  }
 });

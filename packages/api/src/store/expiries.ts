@@ -1,15 +1,16 @@
 /**
  * `kv.expire()` and `kv.ttl()`.
  *
- * A put can keep a key's value, or give the key a TTL, but not both. So expire() gives the TTL to an empty carrier key,
- * and then moves the carrier's lease to the key. A granted lease would save no request, and would be worse: it stands
- * still during an outage, counts towards its user's limit, and outlives its key. It is only the fallback.
+ * A put can keep a key's value, or give the key a TTL, but not both. So expire() reads a small value, and puts it again.
+ * For a large one, it gives the TTL to an empty carrier key, and then moves the carrier's lease to the key. That takes
+ * twice the time. A granted lease would save no request, and would be worse: it stands still during an outage, counts
+ * towards its user's limit, and outlives its key. It is only the fallback.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { shareDeadline } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
 import { octets } from '../common/octets.js';
-import type { Backend, Operation, TxnResult } from './backend.js';
+import type { Backend, Condition, Operation, TxnResult } from './backend.js';
 import { Extension } from './extension.js';
 import { grantingFromReserve, retryOnNoSpace } from './no-space.js';
 import { op, when } from './operations.js';
@@ -17,11 +18,16 @@ import { op, when } from './operations.js';
 /** A key below this prefix has the permissions of the rest of its name, and no watch of the program's keys sees it. */
 const CARRIER_PREFIX = octets('quorate/limits/');
 
-type IfExists = (success: Operation[], failure?: Operation[]) => Promise<TxnResult>;
+/** Size of the largest value that expire() puts again, in bytes. */
+const SMALL_BYTES_MAX = 1_024;
+
+type IfExists = (success: Operation[], failure?: Operation[], condition?: Condition) => Promise<TxnResult>;
 
 export class Expiries {
   readonly #backend: Backend;
   readonly #extension: Extension;
+  /** Only a read tells a value's size. After the first large value, expire() reads none. */
+  #hasLargeValues = false;
 
   constructor(backend: Backend) {
     this.#backend = backend;
@@ -31,8 +37,8 @@ export class Expiries {
   async set(key: Uint8Array, ttlMs: number, call: CallOptions): Promise<boolean> {
     const { clock } = this.#backend;
     const remaining = shareDeadline(clock, call);
-    const ifExists: IfExists = (success, failure = []) => {
-      const request = { compare: [when.exists(key)], success, failure };
+    const ifExists: IfExists = (success, failure = [], condition = when.exists(key)) => {
+      const request = { compare: [condition], success, failure };
       const sent = this.#backend.txn(request, remaining());
       // An expiry frees space, so it may use the reserve of a full store.
       const withReserve = (): Promise<TxnResult> => this.#backend.txn({ ...request, useReserve: true }, remaining());
@@ -41,6 +47,10 @@ export class Expiries {
     if (ttlMs === Infinity) return (await ifExists([attach(key, 0n)])).succeeded;
 
     const endMs = clock.nowMs() + ttlMs;
+    if (!this.#hasLargeValues) {
+      const exists = await this.#extension.use(() => this.#putAgain(key, ttlMs, ifExists, remaining()));
+      if (exists !== undefined) return exists;
+    }
     for (;;) {
       try {
         return (
@@ -72,6 +82,17 @@ export class Expiries {
       // The key has expired, or a write has just given it another lease.
       ended = lease;
     }
+  }
+
+  /** Resolves with undefined if the value is large, or if another write comes in between. */
+  async #putAgain(key: Uint8Array, ttlMs: number, ifExists: IfExists, call: CallOptions): Promise<boolean | undefined> {
+    const [found] = (await this.#backend.range({ key }, call)).keyValues;
+    if (found === undefined) return false;
+    this.#hasLargeValues ||= found.value.length > SMALL_BYTES_MAX;
+    if (this.#hasLargeValues) return undefined;
+
+    const unchanged = when.modRevision(key, '=', found.modRevision);
+    return (await ifExists([op.put(key, found.value, { ttlMs })], [], unchanged)).succeeded || undefined;
   }
 
   /** Resolves with undefined if the store is etcd, or if the user's permission ends at this very key. */

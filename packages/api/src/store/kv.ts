@@ -188,7 +188,7 @@ export class Kv {
 
   /**
    * Makes a key expire in `ttlMs` milliseconds, or never if that is `Infinity`. Resolves with whether the key exists.
-   * The value is not sent, but the call counts as a write of the key, and replaces its lease.
+   * The call keeps the value, but counts as a write of the key, and replaces its lease.
    */
   async expire(key: Bytes, ttlMs: number, options?: CallOptions): Promise<boolean> {
     const call = this.#optionsOf('expire', options, CALL_OPTION_CHECKS);
