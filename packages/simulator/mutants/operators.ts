@@ -108,6 +108,8 @@ export const operators: readonly Mutant[] = [
     name: 'former-member-bootstraps',
     planted: 'boot: a removed member that has set its data aside counts as new',
     edits: [inReplica('boot/boot', 'readIdentity(io.disk, io.platform, FORMER_IDENTITY_FILE)', 'undefined')],
+    test: 'packages/server/dist/test/startup/data-directory.slow.test.js',
+    outOfReach: 'in these runs, the responses of the other members keep it from bootstrapping too',
   },
   {
     ...foundInDeployments,
