@@ -72,8 +72,12 @@ function plainFormOf(value: unknown, depth: number): unknown {
 
   if (Array.isArray(value)) {
     const items: unknown[] = [];
-    for (const item of value) items.push(plainFormOf(item, depth + 1));
-    return items.includes(NOT_PLAIN) ? NOT_PLAIN : items;
+    for (const given of value) {
+      const item = plainFormOf(given, depth + 1);
+      if (item === NOT_PLAIN) return NOT_PLAIN;
+      items.push(item);
+    }
+    return items;
   }
   if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return NOT_PLAIN;
   const copy: Record<string, unknown> = {};

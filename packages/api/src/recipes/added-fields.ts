@@ -73,7 +73,7 @@ export function setFields(input: unknown, fields: readonly AddedField[]): void {
   }
 }
 
-function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
+export function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
   let holder = input as Record<string, unknown>;
   for (let at = 0; at < path.length - 1; at += 1) holder = holder[path[at] as string] as Record<string, unknown>;
   return holder;

@@ -2,8 +2,8 @@
  * Stores a schema's defaults, because a default such as a random id would otherwise differ at each read.
  *
  * A schema's output also has the fields that its transforms compute, which may be decrypted secrets. A *probe* tells
- * them apart: it runs the schema with a slightly different value in each field. The schema returns or refuses that
- * *offer* in place of a default, and ignores it for a computed field.
+ * them apart: it runs the schema with a slightly different value in a field. That *offer* changes the output in place
+ * of a default, but not in place of a computed field.
  */
 import { isPlain } from '../common/copy.js';
 import {
@@ -12,6 +12,7 @@ import {
   type Checked,
   differences,
   harmlessAmong,
+  holderOf,
   isObject,
   nameOf,
   REFUSED,
@@ -23,6 +24,8 @@ import { valueAt } from './double-transform.js';
 
 /** Maximum number of names, and of values for each, that are remembered. */
 const KNOWN_MAX = 64;
+/** Maximum number of values that one write probes for a name. A default that is not random has few. */
+const VALUES_MAX = 16;
 /** Minimum length of an id or a date. */
 const ID_CHARS_MIN = 16;
 
@@ -40,51 +43,44 @@ export class Defaults {
     const missing = missingFields(checked.input, checked.output, [], []);
     if (missing.length === 0) return;
 
-    const offers = this.#offersFor(missing);
-    let probed = this.#run(withFields(checked.input, offers));
+    const known = missing.filter((field) => this.#isKnown(field));
+    const unknown = known.length === missing.length ? [] : missing.filter((field) => !this.#isKnown(field));
+    const offers = unknown.map(offerFor);
+    let probed = this.#run(withOffers(withFields(checked.input, known), offers));
     if (probed instanceof Promise) probed = await probed;
-    if (probed === REFUSED) {
-      // A strict schema refuses a computed field too, but with any value.
-      const proven = await this.#provenAmong(checked, await harmlessAmong(this.#run, checked, missing));
-      return await addFields(this.#run, checked, proven);
-    }
 
-    const defaults: AddedField[] = [];
-    const unknown: AddedField[] = [];
-    for (let at = 0; at < missing.length; at++) {
-      const [field, offer] = [missing[at] as AddedField, offers[at] as AddedField];
-      if (offer !== field && !isReturned(offer, probed)) continue;
-      defaults.push(field);
-      if (offer !== field) unknown.push(field);
+    // One probe is enough if only ids and dates have changed. One other digit is unlikely to make a wrong one valid.
+    const ids = unknown.filter((field, at) => isReturnedId(field, offers[at] as AddedField, checked, probed));
+    if (probed !== REFUSED && differences(checked.output, probed) === ids.length) {
+      return setFields(checked.input, ids.length === 0 ? known : [...known, ...ids]);
     }
-    // The probe spares a trial if it had the real values, or ids and dates that differ from them in only one digit.
-    if (unknown.every(isId) && differences(checked.output, probed) === unknown.length) {
-      return setFields(checked.input, defaults);
-    }
-    for (const field of unknown) this.#remember(field);
-    await addFields(this.#run, checked, defaults);
+    await addFields(this.#run, checked, [...known, ...(await this.#defaultsAmong(unknown, checked))]);
   }
 
-  /** A refusal does not say which offer has caused it, so the fields are probed in halves. */
-  async #provenAmong(checked: Checked, fields: readonly AddedField[]): Promise<readonly AddedField[]> {
-    if (fields.every((field) => this.#isKnown(field))) return fields;
-    const offers = this.#offersFor(fields);
-    const probed = await this.#run(withFields(checked.input, offers));
-    if (probed === REFUSED && fields.length > 1) {
-      const first = await this.#provenAmong(checked, fields.slice(0, fields.length >> 1));
-      return [...first, ...(await this.#provenAmong(checked, fields.slice(fields.length >> 1)))];
+  /** Alike fields share a run, because a run for each item of a long array would take quadratic time. */
+  async #defaultsAmong(fields: readonly AddedField[], checked: Checked): Promise<readonly AddedField[]> {
+    const { input, output } = checked;
+    const differs = ({ path }: AddedField, other: unknown): boolean =>
+      differences(valueAt(output, path), valueAt(other, path)) > 0;
+    const again = await this.#run(withFields(input, []));
+
+    const found: (readonly AddedField[])[] = [];
+    for (const name of new Set(fields.map(nameOf))) {
+      const named = fields.filter((field) => nameOf(field) === name);
+      // A random field needs no offer. The schema returns its real value only if it is a default.
+      const random = named.filter((field) => differs(field, again));
+      found.push(await harmlessAmong(this.#run, checked, random));
+
+      const steady = named.filter((field) => !differs(field, again) && !mayBeDecoded(field, checked));
+      for (const value of [...new Set(steady.map(identityOf))].slice(0, VALUES_MAX)) {
+        const equal = steady.filter((field) => identityOf(field) === value);
+        const probed = await this.#run(withOffers(withFields(input, []), equal.map(offerFor)));
+        const proven = equal.filter((field) => differs(field, probed));
+        for (const field of proven) this.#remember(field);
+        found.push(proven);
+      }
     }
-
-    const proven = fields.filter((_, at) => probed === REFUSED || isReturned(offers[at] as AddedField, probed));
-    for (const field of proven) this.#remember(field);
-    return proven;
-  }
-
-  /** A known default needs no proof, so it is offered as it is. */
-  #offersFor(fields: readonly AddedField[]): readonly AddedField[] {
-    return fields.map((field, at) =>
-      this.#isKnown(field) ? field : { path: field.path, value: similarTo(field.value, 1 + (at % 9)) },
-    );
+    return found.flat();
   }
 
   #isKnown(field: AddedField): boolean {
@@ -103,16 +99,20 @@ function identityOf({ value }: AddedField): unknown {
   return typeof value === 'object' ? JSON.stringify(value) : value;
 }
 
-function isId({ value }: AddedField): boolean {
-  return typeof value === 'string' && value.length >= ID_CHARS_MIN && /\d/.test(value);
+/** Each offer has its own step, or a field that is computed from an id would seem to return its offer. */
+function offerFor({ path, value }: AddedField, at: number): AddedField {
+  return { path, value: similarTo(value, 1 + (at % 9)) };
 }
 
-/**
- * A change of the last digit keeps most ids and dates valid. Each field has its own `step`, or a field that is
- * computed from an id would seem to return its offer.
- */
+/** A change of the last digit keeps most ids and dates valid. */
 function similarTo(value: unknown, step: number): unknown {
-  if (typeof value !== 'string') return typeof value === 'number' ? value + step : !value;
+  if (typeof value === 'number') return value + step;
+  if (isObject(value) && Object.keys(value).length > 0) {
+    const [[name, field]] = Object.entries(value) as [[string, unknown]];
+    return Object.assign(Array.isArray(value) ? [...value] : { ...value }, { [name]: similarTo(field, step) });
+  }
+  if (typeof value !== 'string') return !value;
+
   for (let at = value.length - 1; at >= 0; at--) {
     const digit = value.charCodeAt(at) - 48;
     if (digit >= 0 && digit <= 9) return value.slice(0, at) + String((digit + step) % 10) + value.slice(at + 1);
@@ -120,9 +120,32 @@ function similarTo(value: unknown, step: number): unknown {
   return value + String(step);
 }
 
-function isReturned({ path, value }: AddedField, probed: unknown): boolean {
+/** The offers are not enumerable, so that a strict schema does not refuse them, and a loose one does not pass them on. */
+function withOffers(input: unknown, offers: readonly AddedField[]): unknown {
+  for (const offer of offers) {
+    Object.defineProperty(holderOf(input, offer), nameOf(offer), { value: offer.value, writable: true });
+  }
+  return input;
+}
+
+function isReturnedId(field: AddedField, offer: AddedField, checked: Checked, probed: unknown): boolean {
+  const { path, value } = field;
+  if (typeof value !== 'string' || value.length < ID_CHARS_MIN || !/\d/.test(value)) return false;
   const returned = valueAt(probed, path);
-  return returned instanceof Date ? returned.getTime() === Date.parse(value as string) : returned === value;
+  if (!(valueAt(checked.output, path) instanceof Date))
+    return returned === offer.value && !mayBeDecoded(field, checked);
+  return returned instanceof Date && returned.getTime() === Date.parse(offer.value as string);
+}
+
+/**
+ * Whether the field has text, and its object has lost a field in the output. A schema that accepts both a plain and an
+ * encrypted form looks like one with a default, apart from that loss.
+ */
+function mayBeDecoded(field: AddedField, { input, output }: Checked): boolean {
+  const { value } = field;
+  if (typeof value === 'string' ? /^\d{4}-\d\d-\d\d/.test(value) : !isObject(value)) return false;
+  const kept = holderOf(output, field);
+  return Object.keys(holderOf(input, field)).some((name) => !(name in kept));
 }
 
 /** Collects the fields that only the output has, in the form in which JSON would store them. */

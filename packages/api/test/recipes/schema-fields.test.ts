@@ -180,6 +180,53 @@ test('a write stores a default of each type, also beside a computed field that t
   for (const _ of ['proven', 'known']) assert.deepEqual(await stored(schema, {}), defaults);
 });
 
+test('a write stores no decoded secret, even if the schema would accept it as input', async () => {
+  const [box, text] = [z.string(), z.string().optional()];
+  for (const secret of ['secret', 'a long secret with the digit 7']) {
+    for (const schema of [
+      z.looseObject({ box }).transform((old) => ({ plain: atob(old.box), ...old })),
+      z.object({ box, plain: text }).transform((old) => ({ plain: old.plain ?? atob(old.box) })),
+      z
+        .object({ box, inner: z.object({ text }).optional() })
+        .transform(({ box }) => ({ box, inner: { text: atob(box) } })),
+      z.union([z.object({ plain: box }), z.object({ box }).transform((old) => ({ plain: atob(old.box) }))]),
+    ]) {
+      assert.deepEqual(await stored(schema, { box: btoa(secret) }), { box: btoa(secret) });
+    }
+  }
+});
+
+test('a write stores a random default of a schema that catches its errors, or strips a field', async () => {
+  const user = z.object({ key: random, role: z.enum(['user']).default('user') });
+  for (const schema of [user, user.catch({ key: '', role: 'user' }), z.union([user, z.object({})])]) {
+    assert.match(((await stored(schema, { stripped: 1 })) as { key: string }).key, /^[-\da-f]{36}$/);
+  }
+});
+
+test('a default Date is not stored if it would be read as a string', async () => {
+  assert.deepEqual(await stored(z.object({ at: z.any().default(() => new Date(0)) }), {}), {});
+});
+
+test('the runs of a schema do not grow with the number of random defaults', async () => {
+  let runs = 0;
+  const items = z.array(z.object({ weight: n.max(1).default(Math.random) }));
+  const schema = z.preprocess((given) => ++runs && given, items);
+  const result = (await stored(schema, Array(100).fill({}))) as { weight?: number }[];
+  assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 5]);
+});
+
+test('a cycle is refused after few visits of its objects', async () => {
+  let visits = 0;
+  const order = {
+    get lines(): unknown[] {
+      visits += 1;
+      return Array(5).fill({ order });
+    },
+  };
+  await assert.rejects(stored(z.any(), order), /circular/);
+  assert.ok(visits < 20, `${visits} visits`);
+});
+
 test('a default that its own field would refuse is not stored', async () => {
   const schema = z.object({ n: n.min(1).default(0), name: z.string().min(1).default(''), key: random });
   for (const _ of ['proven', 'known']) assert.deepEqual(Object.keys((await stored(schema, {})) as object), ['key']);
