@@ -132,9 +132,10 @@ function isReturnedId(field: AddedField, offer: AddedField, checked: Checked, pr
   const { path, value } = field;
   if (typeof value !== 'string' || value.length < ID_CHARS_MIN || !/\d/.test(value)) return false;
   const returned = valueAt(probed, path);
-  if (!(valueAt(checked.output, path) instanceof Date))
-    return returned === offer.value && !mayBeDecoded(field, checked);
-  return returned instanceof Date && returned.getTime() === Date.parse(offer.value as string);
+  if (valueAt(checked.output, path) instanceof Date) {
+    return returned instanceof Date && returned.getTime() === Date.parse(offer.value as string);
+  }
+  return returned === offer.value && !mayBeDecoded(field, checked);
 }
 
 /**

@@ -211,7 +211,8 @@ test('the runs of a schema do not grow with the number of random defaults', asyn
   let runs = 0;
   const items = z.array(z.object({ weight: n.max(1).default(Math.random) }));
   const schema = z.preprocess((given) => ++runs && given, items);
-  const result = (await stored(schema, Array(100).fill({}))) as { weight?: number }[];
+  const empty = Array.from({ length: 100 }, () => ({}));
+  const result = (await stored(schema, empty)) as { weight?: number }[];
   assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 5]);
 });
 
@@ -220,7 +221,7 @@ test('a cycle is refused after few visits of its objects', async () => {
   const order = {
     get lines(): unknown[] {
       visits += 1;
-      return Array(5).fill({ order });
+      return Array.from({ length: 5 }, () => ({ order }));
     },
   };
   await assert.rejects(stored(z.any(), order), /circular/);
