@@ -27,7 +27,7 @@ export async function addFields(run: RunSchema, checked: Checked, fields: readon
 }
 
 /** A *trial* runs the schema with the fields, and compares its output. */
-export async function harmlessAmong(
+async function harmlessAmong(
   run: RunSchema,
   checked: Checked,
   fields: readonly AddedField[],

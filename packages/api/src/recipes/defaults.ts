@@ -1,9 +1,8 @@
 /**
  * Stores a schema's defaults, because a default such as a random id would otherwise differ at each read.
  *
- * A schema's output also has the fields that its transforms compute, which may be decrypted secrets. A *probe* tells
- * them apart: it runs the schema with a slightly different value in a field. That *offer* changes the output in place
- * of a default, but not in place of a computed field.
+ * A schema's output also has the fields that its transforms compute, which may be decrypted secrets. The schema asks
+ * its input only for a default. It also returns an *offer*, a slightly different value, only in place of a default.
  */
 import { isPlain } from '../common/copy.js';
 import {
@@ -11,7 +10,6 @@ import {
   addFields,
   type Checked,
   differences,
-  harmlessAmong,
   holderOf,
   isObject,
   nameOf,
@@ -21,11 +19,10 @@ import {
   withFields,
 } from './added-fields.js';
 import { valueAt } from './double-transform.js';
+import { InputSpy } from './input-spy.js';
 
 /** Maximum number of names, and of values for each, that are remembered. */
 const KNOWN_MAX = 64;
-/** Maximum number of values that one write probes for a name. A default that is not random has few. */
-const VALUES_MAX = 16;
 /** Minimum length of an id or a date. */
 const ID_CHARS_MIN = 16;
 
@@ -42,45 +39,61 @@ export class Defaults {
   async addTo(checked: Checked): Promise<void> {
     const missing = missingFields(checked.input, checked.output, [], []);
     if (missing.length === 0) return;
+    const known: AddedField[] = [];
+    const unknown: AddedField[] = [];
+    for (const field of missing) (this.#isKnown(field) ? known : unknown).push(field);
 
-    const known = missing.filter((field) => this.#isKnown(field));
-    const unknown = known.length === missing.length ? [] : missing.filter((field) => !this.#isKnown(field));
-    const offers = unknown.map(offerFor);
-    let probed = this.#run(withOffers(withFields(checked.input, known), offers));
-    if (probed instanceof Promise) probed = await probed;
-
-    // One probe is enough if only ids and dates have changed. One other digit is unlikely to make a wrong one valid.
-    const ids = unknown.filter((field, at) => isReturnedId(field, offers[at] as AddedField, checked, probed));
-    if (probed !== REFUSED && differences(checked.output, probed) === ids.length) {
-      return setFields(checked.input, ids.length === 0 ? known : [...known, ...ids]);
+    // One run is enough for most writes, whose defaults are known values, ids and dates. It tries each id with another
+    // digit, which is unlikely to make a wrong one valid.
+    if (unknown.every((field) => isId(field) && lostNames(field, checked).length === 0)) {
+      const offers = unknown.map(offerFor);
+      let output = this.#run(withOffers(withFields(checked.input, known), offers));
+      if (output instanceof Promise) output = await output;
+      const areReturned = offers.every((offer) => isReturned(offer, checked.output, output));
+      if (areReturned && differences(checked.output, output) === offers.length)
+        return setFields(checked.input, missing);
     }
-    await addFields(this.#run, checked, [...known, ...(await this.#defaultsAmong(unknown, checked))]);
+
+    const proven = await this.#defaultsAmong(unknown, known, checked);
+    for (const field of proven) this.#remember(field);
+    await addFields(this.#run, checked, [...known, ...proven]);
   }
 
-  /** Alike fields share a run, because a run for each item of a long array would take quadratic time. */
-  async #defaultsAmong(fields: readonly AddedField[], checked: Checked): Promise<readonly AddedField[]> {
+  async #defaultsAmong(
+    fields: readonly AddedField[],
+    known: readonly AddedField[],
+    checked: Checked,
+  ): Promise<readonly AddedField[]> {
     const { input, output } = checked;
     const differs = ({ path }: AddedField, other: unknown): boolean =>
       differences(valueAt(output, path), valueAt(other, path)) > 0;
-    const again = await this.#run(withFields(input, []));
 
-    const found: (readonly AddedField[])[] = [];
-    for (const name of new Set(fields.map(nameOf))) {
-      const named = fields.filter((field) => nameOf(field) === name);
-      // A random field needs no offer. The schema returns its real value only if it is a default.
-      const random = named.filter((field) => differs(field, again));
-      found.push(await harmlessAmong(this.#run, checked, random));
+    // A schema that copies its input first asks for nothing, so a field that varies counts too.
+    const spy = new InputSpy(withFields(input, known), fields, true);
+    const spied = await this.#run(spy.input);
+    const again = spied === REFUSED ? await this.#run(withFields(input, known)) : spied;
+    const defaults = fields.filter((field) => spy.asked.has(field) || (again !== REFUSED && differs(field, again)));
 
-      const steady = named.filter((field) => !differs(field, again) && !mayBeDecoded(field, checked));
-      for (const value of [...new Set(steady.map(identityOf))].slice(0, VALUES_MAX)) {
-        const equal = steady.filter((field) => identityOf(field) === value);
-        const probed = await this.#run(withOffers(withFields(input, []), equal.map(offerFor)));
-        const proven = equal.filter((field) => differs(field, probed));
-        for (const field of proven) this.#remember(field);
-        found.push(proven);
+    // A schema also asks for a text that it then decodes from another field, if it accepts both forms. It either
+    // ignores an offer for that text, or drops the other field. Fields with one name share a run.
+    const texts = defaults.filter((field) => spy.asked.has(field) && hasText(field));
+    const decoded = new Set<AddedField>();
+    for (const name of new Set(texts.map(nameOf))) {
+      const named = texts.filter((field) => nameOf(field) === name);
+      const others = [...known, ...defaults.filter((field) => nameOf(field) !== name)];
+      const offered = await this.#run(withOffers(withFields(input, others), named.map(offerFor)));
+      for (const field of named) if (!differs(field, offered)) decoded.add(field);
+      if (named.every((field) => lostNames(field, checked).length === 0)) continue;
+
+      // A field that the schema strips is lost too, but unread.
+      const reader = new InputSpy(withFields(input, others), named, false);
+      const plain = await this.#run(reader.input);
+      for (const field of named) {
+        const isDropping = lostNames(field, checked).some((lost) => reader.read.has(lost));
+        if (isDropping && !differs(field, plain)) decoded.add(field);
       }
     }
-    return found.flat();
+    return defaults.filter((field) => !decoded.has(field));
   }
 
   #isKnown(field: AddedField): boolean {
@@ -99,9 +112,25 @@ function identityOf({ value }: AddedField): unknown {
   return typeof value === 'object' ? JSON.stringify(value) : value;
 }
 
+function isId({ value }: AddedField): boolean {
+  return typeof value === 'string' && value.length >= ID_CHARS_MIN && /\d/.test(value);
+}
+
+/** Whether the field has a string other than a date. */
+function hasText({ value }: Pick<AddedField, 'value'>): boolean {
+  if (isObject(value)) return Object.values(value).some((inner) => hasText({ value: inner }));
+  return typeof value === 'string' && !/^\d{4}-\d\d-\d\d/.test(value);
+}
+
+/** Returns the names that the field's object has in the input, but not in the output. */
+function lostNames(field: AddedField, { input, output }: Checked): readonly string[] {
+  const kept = holderOf(output, field);
+  return Object.keys(holderOf(input, field)).filter((name) => !(name in kept));
+}
+
 /** Each offer has its own step, or a field that is computed from an id would seem to return its offer. */
 function offerFor({ path, value }: AddedField, at: number): AddedField {
-  return { path, value: similarTo(value, 1 + (at % 9)) };
+  return { path, value: similarTo(value, 9 - (at % 9)) };
 }
 
 /** A change of the last digit keeps most ids and dates valid. */
@@ -120,7 +149,7 @@ function similarTo(value: unknown, step: number): unknown {
   return value + String(step);
 }
 
-/** The offers are not enumerable, so that a strict schema does not refuse them, and a loose one does not pass them on. */
+/** The offers are not enumerable, so that a loose schema does not pass them on. */
 function withOffers(input: unknown, offers: readonly AddedField[]): unknown {
   for (const offer of offers) {
     Object.defineProperty(holderOf(input, offer), nameOf(offer), { value: offer.value, writable: true });
@@ -128,25 +157,10 @@ function withOffers(input: unknown, offers: readonly AddedField[]): unknown {
   return input;
 }
 
-function isReturnedId(field: AddedField, offer: AddedField, checked: Checked, probed: unknown): boolean {
-  const { path, value } = field;
-  if (typeof value !== 'string' || value.length < ID_CHARS_MIN || !/\d/.test(value)) return false;
-  const returned = valueAt(probed, path);
-  if (valueAt(checked.output, path) instanceof Date) {
-    return returned instanceof Date && returned.getTime() === Date.parse(offer.value as string);
-  }
-  return returned === offer.value && !mayBeDecoded(field, checked);
-}
-
-/**
- * Whether the field has text, and its object has lost a field in the output. A schema that accepts both a plain and an
- * encrypted form looks like one with a default, apart from that loss.
- */
-function mayBeDecoded(field: AddedField, { input, output }: Checked): boolean {
-  const { value } = field;
-  if (typeof value === 'string' ? /^\d{4}-\d\d-\d\d/.test(value) : !isObject(value)) return false;
-  const kept = holderOf(output, field);
-  return Object.keys(holderOf(input, field)).some((name) => !(name in kept));
+function isReturned({ path, value }: AddedField, first: unknown, output: unknown): boolean {
+  const returned = valueAt(output, path);
+  if (!(valueAt(first, path) instanceof Date)) return returned === value;
+  return returned instanceof Date && returned.getTime() === Date.parse(value as string);
 }
 
 /** Collects the fields that only the output has, in the form in which JSON would store them. */

@@ -157,7 +157,9 @@ test("a default of a union's one branch is not stored for another that computes 
       for (const schema of [z.union([computing, withDefault]), z.union([withDefault, computing])]) {
         assert.deepEqual(await stored(schema, { v: 2 }), { v: 2, token: 'none' });
         assert.deepEqual(await stored(schema, { box }), { box });
-        assert.deepEqual(((await stored(z.array(schema), [{ v: 2 }, { box }])) as unknown[])[1], { box });
+        const list = z.array(schema);
+        await stored(list, [{ v: 2 }]);
+        assert.deepEqual(((await stored(list, [{ v: 2 }, { box }])) as unknown[])[1], { box });
       }
     }
   }
@@ -203,6 +205,19 @@ test('a write stores a random default of a schema that catches its errors, or st
   }
 });
 
+test('a write stores coin flips and times, and no field that is computed from them', async () => {
+  let flips = 0;
+  const flip = z.enum(['a', 'b']).default(() => (++flips % 3 === 0 ? 'a' : 'b'));
+  const day = z.iso.date().catch(() => '2027-01-31');
+  const schema = z
+    .object({ key: random, flip, other: flip, day, at: n.default(Date.now) })
+    .transform((old) => ({ ...old, label: `arm ${old.flip}`, until: old.at + 1 }));
+  for (let write = 0; write < 12; write++) {
+    const names = Object.keys((await stored(schema, { stripped: 1 })) as object);
+    assert.deepEqual(names.toSorted(), ['at', 'day', 'flip', 'key', 'other', 'stripped']);
+  }
+});
+
 test('a default Date is not stored if it would be read as a string', async () => {
   assert.deepEqual(await stored(z.object({ at: z.any().default(() => new Date(0)) }), {}), {});
 });
@@ -213,7 +228,7 @@ test('the runs of a schema do not grow with the number of random defaults', asyn
   const schema = z.preprocess((given) => ++runs && given, items);
   const empty = Array.from({ length: 100 }, () => ({}));
   const result = (await stored(schema, empty)) as { weight?: number }[];
-  assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 5]);
+  assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 3]);
 });
 
 test('a cycle is refused after few visits of its objects', async () => {
