@@ -50,8 +50,9 @@ export class Defaults {
       let output = this.#run(withOffers(withFields(checked.input, known), offers));
       if (output instanceof Promise) output = await output;
       const areReturned = offers.every((offer) => isReturned(offer, checked.output, output));
-      if (areReturned && differences(checked.output, output) === offers.length)
+      if (areReturned && differences(checked.output, output) === offers.length) {
         return setFields(checked.input, missing);
+      }
     }
 
     const proven = await this.#defaultsAmong(unknown, known, checked);
