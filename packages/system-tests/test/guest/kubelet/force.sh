@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 has_new_pods() {
   ! kubectl get pvc,pod | grep Terminating &&
-    for pod in quorate-{0,1}; do prints 'other members belong to a cluster' kubectl logs "$pod" || return; done
+    for pod in quorate-{0,1}; do prints 'a peer already belongs to a cluster' kubectl logs "$pod" || return; done
 }
 
 ## The release runs with TLS and users
