@@ -1,10 +1,10 @@
 /**
  * `kv.expire()` and `kv.ttl()`.
  *
- * A put can keep a key's value, or give the key a TTL, but not both. So expire() reads a small value, and puts it again.
- * For a large one, it gives the TTL to an empty carrier key, and then moves the carrier's lease to the key. That takes
- * twice the time. A granted lease would save no request, and would be worse: it stands still during an outage, counts
- * towards its user's limit, and outlives its key. It is only the fallback.
+ * A put can keep a key's value, or give the key a TTL, but not both. So expire() reads a small value, and puts it
+ * again. For a large one, it gives the TTL to an empty carrier key, and then moves the carrier's lease to the key. That
+ * takes twice the time. A granted lease would save no request, and would be worse: it stands still during an outage,
+ * counts towards its user's limit, and outlives its key. It is only the fallback.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { shareDeadline } from '../common/bounds.js';
