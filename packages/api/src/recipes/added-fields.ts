@@ -52,8 +52,7 @@ async function areHarmless(
   if (changed instanceof Promise) changed = await changed;
   if (differences(output, changed) === 0) return true;
 
-  const isChanged = ({ path }: AddedField): boolean => differences(valueAt(output, path), valueAt(changed, path)) > 0;
-  if (changed === REFUSED || fields.some(isChanged)) return false;
+  if (changed === REFUSED || fields.some((field) => differsAt(field, output, changed))) return false;
   // A transform may use the time or a random number, so ignore what also differs without the fields.
   const again = await run(copyOfJson(input));
   return differences(output, changed, again === REFUSED ? output : again) === 0;
@@ -81,6 +80,10 @@ export function holderOf(input: unknown, { path }: AddedField): Record<string, u
 
 export function nameOf({ path }: AddedField): string {
   return path[path.length - 1] as string;
+}
+
+export function differsAt({ path }: AddedField, first: unknown, second: unknown): boolean {
+  return differences(valueAt(first, path), valueAt(second, path)) > 0;
 }
 
 /** Deeper outputs count as different, because a transform may return a cycle. */

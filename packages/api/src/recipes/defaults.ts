@@ -10,6 +10,7 @@ import {
   addFields,
   type Checked,
   differences,
+  differsAt,
   holderOf,
   isObject,
   nameOf,
@@ -66,24 +67,37 @@ export class Defaults {
     checked: Checked,
   ): Promise<readonly AddedField[]> {
     const { input, output } = checked;
-    const differs = ({ path }: AddedField, other: unknown): boolean =>
-      differences(valueAt(output, path), valueAt(other, path)) > 0;
 
     // A schema that copies its input first asks for nothing, so a field that varies counts too.
     const spy = new InputSpy(withFields(input, known), fields, true);
     const spied = await this.#run(spy.input);
     const again = spied === REFUSED ? await this.#run(withFields(input, known)) : spied;
-    const defaults = fields.filter((field) => spy.asked.has(field) || (again !== REFUSED && differs(field, again)));
+    const defaults = fields.filter(
+      (field) => spy.asked.has(field) || (again !== REFUSED && differsAt(field, output, again)),
+    );
 
-    // A schema also asks for a text that it then decodes from another field, if it accepts both forms. It either
-    // ignores an offer for that text, or drops the other field. Fields with one name share a run.
-    const texts = defaults.filter((field) => spy.asked.has(field) && hasText(field));
+    const texts = defaults.filter((field) => spy.asked.has(field) && hasText(field.value));
+    const decoded = await this.#decodedAmong(texts, known, defaults, checked);
+    return defaults.filter((field) => !decoded.has(field));
+  }
+
+  /**
+   * A schema also asks for a text that it then decodes from another field, if it accepts both forms. It either ignores
+   * an offer for that text, or drops the other field. Fields with one name share a run.
+   */
+  async #decodedAmong(
+    texts: readonly AddedField[],
+    known: readonly AddedField[],
+    defaults: readonly AddedField[],
+    checked: Checked,
+  ): Promise<ReadonlySet<AddedField>> {
+    const { input, output } = checked;
     const decoded = new Set<AddedField>();
     for (const name of new Set(texts.map(nameOf))) {
       const named = texts.filter((field) => nameOf(field) === name);
       const others = [...known, ...defaults.filter((field) => nameOf(field) !== name)];
       const offered = await this.#run(withOffers(withFields(input, others), named.map(offerFor)));
-      for (const field of named) if (!differs(field, offered)) decoded.add(field);
+      for (const field of named) if (!differsAt(field, output, offered)) decoded.add(field);
       if (named.every((field) => lostNames(field, checked).length === 0)) continue;
 
       // A field that the schema strips is lost too, but unread.
@@ -91,10 +105,10 @@ export class Defaults {
       const plain = await this.#run(reader.input);
       for (const field of named) {
         const isDropping = lostNames(field, checked).some((lost) => reader.read.has(lost));
-        if (isDropping && !differs(field, plain)) decoded.add(field);
+        if (isDropping && !differsAt(field, output, plain)) decoded.add(field);
       }
     }
-    return defaults.filter((field) => !decoded.has(field));
+    return decoded;
   }
 
   #isKnown(field: AddedField): boolean {
@@ -117,9 +131,9 @@ function isId({ value }: AddedField): boolean {
   return typeof value === 'string' && value.length >= ID_CHARS_MIN && /\d/.test(value);
 }
 
-/** Whether the field has a string other than a date. */
-function hasText({ value }: Pick<AddedField, 'value'>): boolean {
-  if (isObject(value)) return Object.values(value).some((inner) => hasText({ value: inner }));
+/** Whether the value has a string other than a date. */
+function hasText(value: unknown): boolean {
+  if (isObject(value)) return Object.values(value).some(hasText);
   return typeof value === 'string' && !/^\d{4}-\d\d-\d\d/.test(value);
 }
 
