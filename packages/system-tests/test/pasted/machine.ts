@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { shortLived } from '@quorate/testkit';
+import { type ProcessMember, shortLived } from '@quorate/testkit';
 import { DEPLOY, ROOT } from '../deploy/tools.js';
 import type { Block } from './blocks.js';
 
@@ -36,11 +36,16 @@ export class Machine {
   readonly #folder: string;
   readonly #state: string;
   readonly #endpoint: string;
+  readonly #dataDirectory: string;
 
-  /** `folder` has `backup.db`, `bucket`, `member` and `certificates`. `endpoint` takes the place of every member. */
-  constructor(folder: string, endpoint: string) {
+  /**
+   * `folder` has `backup.db`, `bucket`, `member` and `certificates`. `member` takes the place of every member, and of a
+   * shared directory.
+   */
+  constructor(folder: string, member: ProcessMember) {
     this.#folder = folder;
-    this.#endpoint = endpoint;
+    this.#endpoint = member.address;
+    this.#dataDirectory = member.dataDirectory;
     this.root = path.join(folder, 'live', 'root');
     this.#state = path.join(folder, 'live', 'state');
   }
@@ -80,6 +85,7 @@ export class Machine {
       .replace(ABSOLUTE, `${this.root}/`)
       .replace(/(?<= (?:-e|--endpoints?) )(?:"\$\(hostname\):\d+"|[\w.$]+:(?:\$\(\(.*?\)\)|\S*\w))/g, this.#endpoint)
       .replace(/(?<=_ENDPOINTS=)\S+/g, this.#endpoint)
+      .replace('--from ./data --endpoint ./data', `--from ${this.#dataDirectory} --endpoint ${this.#endpoint}`)
       .replaceAll('--url file://', `--url file://${this.root}`)
       .replace(moment('export|compact'), '')
       .replace(moment('undo'), ` --revision ${this.revision}`)

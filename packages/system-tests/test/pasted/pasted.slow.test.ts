@@ -62,7 +62,7 @@ describe("pasting the manual's commands", { skip }, () => {
     mkdirSync(path.join(folder, 'uploads'));
     // `quorate check` needs a second member.
     cluster = await startCluster({ size: 2, env });
-    reader = await Reader.create(folder, cluster.member('node1').address);
+    reader = await Reader.create(folder, cluster.member('node1'));
   });
   after(async () => {
     await cluster?.stop();

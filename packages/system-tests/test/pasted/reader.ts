@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, cpSync } from 'node:fs';
 import path from 'node:path';
-import { waitUntil } from '@quorate/testkit';
+import { type ProcessMember, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import type { Block } from './blocks.js';
 import { Machine, type Outcome, WORLDS } from './machine.js';
@@ -21,14 +21,14 @@ export class Reader {
   readonly machine: Machine;
   readonly #endpoint: string;
 
-  private constructor(folder: string, endpoint: string) {
-    this.machine = new Machine(folder, endpoint);
-    this.#endpoint = endpoint;
+  private constructor(folder: string, member: ProcessMember) {
+    this.machine = new Machine(folder, member);
+    this.#endpoint = member.address;
   }
 
-  /** The member at `endpoint` uploads its continuous backup to `uploads` in `folder`. */
-  static async create(folder: string, endpoint: string): Promise<Reader> {
-    const reader = new Reader(folder, endpoint);
+  /** The member uploads its continuous backup to `uploads` in `folder`. */
+  static async create(folder: string, member: ProcessMember): Promise<Reader> {
+    const reader = new Reader(folder, member);
     await reader.#putKeys();
     await reader.#ask('snapshot', 'save', path.join(folder, 'backup.db'));
     await quorate(['snapshot', 'restore', path.join(folder, 'backup.db'), '--data-dir', path.join(folder, 'member')]);
