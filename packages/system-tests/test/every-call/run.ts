@@ -111,13 +111,14 @@ class Run {
       // already.
       const sockets = await Promise.all(members.map((member) => this.#connect(member)));
       const restarted = this.#kill(victims, random.integer(KILL_WITHIN_MS), writer);
-      await Promise.all(
+      const called = Promise.all(
         members.map((member, at) =>
           this.#callAt(member, sockets[at] as Socket, member === writer, victims.includes(member)),
         ),
       );
+      // Both are awaited at once, or the restart that a fault interrupts would be reported in place of that fault.
+      await Promise.all([restarted, called]);
       if (!victims.includes(writer)) this.#followJournal(writer);
-      await restarted;
       progress?.(
         `${JSON.stringify(summaryOf(this.#result))} revision ${this.#stores.revision} ${Math.round(performance.now() / 1000)} s`,
       );
