@@ -34,10 +34,9 @@ async function harmlessAmong(
 ): Promise<readonly AddedField[]> {
   if (fields.length === 0 || (await areHarmless(run, checked, fields))) return fields;
 
-  // Fields with one name share a trial, because a trial for each item of a long array would take quadratic time.
   let kept: readonly AddedField[] = [];
-  for (const name of new Set(fields.map(nameOf))) {
-    const tried = [...kept, ...fields.filter((field) => nameOf(field) === name)];
+  for (const named of byName(fields)) {
+    const tried = [...kept, ...named];
     if (tried.length < fields.length && (await areHarmless(run, checked, tried))) kept = tried;
   }
   return kept;
@@ -82,6 +81,17 @@ export function nameOf({ path }: AddedField): string {
   return path[path.length - 1] as string;
 }
 
+/** Fields with one name share a run, because a run for each item of a long array would take quadratic time. */
+export function byName<Field extends AddedField>(fields: readonly Field[]): Field[][] {
+  const groups = new Map<string, Field[]>();
+  for (const field of fields) {
+    const group = groups.get(nameOf(field));
+    if (group === undefined) groups.set(nameOf(field), [field]);
+    else group.push(field);
+  }
+  return [...groups.values()];
+}
+
 export function differsAt({ path }: AddedField, first: unknown, second: unknown): boolean {
   return differences(valueAt(first, path), valueAt(second, path)) > 0;
 }
@@ -96,10 +106,10 @@ export function differences(first: unknown, second: unknown, repeated: unknown =
   const one = contentOf(first);
   const other = contentOf(second);
   const again = repeated === first ? one : contentOf(repeated);
-  if (!isObject(one) || !isObject(other)) return Object.is(one, other) || differences(one, again) > 0 ? 0 : 1;
+  if (!isContainer(one) || !isContainer(other)) return Object.is(one, other) || differences(one, again) > 0 ? 0 : 1;
   if (depth === DEPTH_MAX) return ENDLESS;
 
-  const repeats = isObject(again) ? again : one;
+  const repeats = isContainer(again) ? again : one;
   let count = 0;
   if (Array.isArray(one) && Array.isArray(other)) {
     if (one.length !== other.length) return ENDLESS;
@@ -118,13 +128,14 @@ export function differences(first: unknown, second: unknown, repeated: unknown =
 
 /** Returns the state of a Date, a Map or a similar object, which has no fields to compare. */
 function contentOf(value: unknown): unknown {
-  if (!isObject(value) || Array.isArray(value)) return value;
+  if (!isContainer(value) || Array.isArray(value)) return value;
   if (Object.getPrototypeOf(value) === Object.prototype) return value;
   if (value instanceof Date) return value.getTime();
   if (typeof value['toJSON'] === 'function') return value['toJSON']();
   return Symbol.iterator in value ? Array.from(value as Iterable<unknown>) : value;
 }
 
-export function isObject(value: unknown): value is Record<string, unknown> {
+/** Whether the value is an object or an array. */
+export function isContainer(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null;
 }

@@ -1,36 +1,43 @@
 /**
  * Stores a schema's defaults, because a default such as a random id would otherwise differ at each read.
  *
- * A schema's output also has the fields that its transforms compute, which may be decrypted secrets. The schema asks
- * its input only for a default. It also returns an *offer*, a slightly different value, only in place of a default.
+ * A schema's output also has the fields that its transforms compute. A default is a field that the schema asks its input
+ * for, and does not compute from that input.
  */
 import { isPlain } from '../common/copy.js';
 import {
   type AddedField,
   addFields,
+  byName,
   type Checked,
   differences,
   differsAt,
-  holderOf,
-  isObject,
+  isContainer,
   nameOf,
   REFUSED,
   type RunSchema,
   setFields,
   withFields,
 } from './added-fields.js';
-import { valueAt } from './double-transform.js';
+import { decodedAmong, dependentAmong, lostNames, removeComputedParts, type Suspects } from './computed-fields.js';
 import { InputSpy } from './input-spy.js';
+import { isReturned, offerFor, withOffers } from './offers.js';
 
 /** Maximum number of names, and of values for each, that are remembered. */
 const KNOWN_MAX = 64;
 /** Minimum length of an id or a date. */
 const ID_CHARS_MIN = 16;
+/** Number of runs in which a random choice among few values must show. */
+const DRAWS = 32;
+/** A value that fits hardly any field, so that a schema refuses it for each field that it declares. */
+const MISFIT = [[{}]];
 
 export class Defaults {
   readonly #run: RunSchema;
   /** The proven defaults of each name. A name alone proves nothing, because the branches of a union may share it. */
   readonly #known = new Map<string, Set<unknown>>();
+  /** The names of the fields that seem computed, and have had one value in all draws. */
+  readonly #steady = new Set<string>();
 
   constructor(run: RunSchema) {
     this.#run = run;
@@ -46,7 +53,7 @@ export class Defaults {
 
     // One run is enough for most writes, whose defaults are known values, ids and dates. It tries each id with another
     // digit, which is unlikely to make a wrong one valid.
-    if (unknown.every((field) => isId(field) && lostNames(field, checked).length === 0)) {
+    if (unknown.every((field) => isId(field) && this.#varies(field) && lostNames(field, checked).length === 0)) {
       const offers = unknown.map(offerFor);
       let output = this.#run(withOffers(withFields(checked.input, known), offers));
       if (output instanceof Promise) output = await output;
@@ -68,47 +75,57 @@ export class Defaults {
   ): Promise<readonly AddedField[]> {
     const { input, output } = checked;
 
-    // A schema that copies its input first asks for nothing, so a field that varies counts too.
     const spy = new InputSpy(withFields(input, known), fields, true);
-    const spied = await this.#run(spy.input);
+    const running = this.#run(spy.input);
+    const isAsync = running instanceof Promise;
+    const spied = await running;
     const again = spied === REFUSED ? await this.#run(withFields(input, known)) : spied;
-    const defaults = fields.filter(
-      (field) => spy.asked.has(field) || (again !== REFUSED && differsAt(field, output, again)),
+    const asked = fields.filter((field) => spy.asked.has(field));
+    const defaults = new Set(
+      fields.filter((field) => spy.asked.has(field) || (again !== REFUSED && differsAt(field, output, again))),
     );
 
-    const texts = defaults.filter((field) => spy.asked.has(field) && hasText(field.value));
-    const decoded = await this.#decodedAmong(texts, known, defaults, checked);
-    return defaults.filter((field) => !decoded.has(field));
+    // A schema that copies its input first asks for nothing. Its defaults vary, or it refuses a misfit in their place.
+    for (const named of spy.hasListed && !isAsync ? byName(fields.filter((field) => !defaults.has(field))) : []) {
+      const misfits = named.map(({ path }) => ({ path, value: MISFIT }));
+      if (this.#isSteady(named) || (await this.#run(withFields(input, misfits))) !== REFUSED) continue;
+      for (const field of named) asked.push(field);
+    }
+    for (const field of asked) defaults.add(field);
+
+    for (const named of byName(asked)) {
+      const others = [...defaults].filter((field) => nameOf(field) !== nameOf(named[0] as AddedField));
+      const suspects = { fields: named, base: withFields(input, [...known, ...others]), checked, isAsync };
+      for (const field of await this.#computedAmong(suspects)) defaults.delete(field);
+      await removeComputedParts(this.#run, { ...suspects, fields: named.filter((field) => defaults.has(field)) });
+    }
+    return [...defaults];
   }
 
-  /**
-   * A schema also asks for a text that it then decodes from another field, if it accepts both forms. It either ignores
-   * an offer for that text, or drops the other field. Fields with one name share a run.
-   */
-  async #decodedAmong(
-    texts: readonly AddedField[],
-    known: readonly AddedField[],
-    defaults: readonly AddedField[],
-    checked: Checked,
-  ): Promise<ReadonlySet<AddedField>> {
-    const { input, output } = checked;
-    const decoded = new Set<AddedField>();
-    for (const name of new Set(texts.map(nameOf))) {
-      const named = texts.filter((field) => nameOf(field) === name);
-      const others = [...known, ...defaults.filter((field) => nameOf(field) !== name)];
-      const offered = await this.#run(withOffers(withFields(input, others), named.map(offerFor)));
-      for (const field of named) if (!differsAt(field, output, offered)) decoded.add(field);
-      if (named.every((field) => lostNames(field, checked).length === 0)) continue;
+  async #computedAmong(suspects: Suspects): Promise<readonly AddedField[]> {
+    const { fields, base, checked } = suspects;
+    const decoded = await decodedAmong(this.#run, suspects);
+    const dependent = fields.every((field) => this.#varies(field)) ? [] : await dependentAmong(this.#run, suspects);
+    if (this.#isSteady(fields)) return [...decoded, ...dependent];
 
-      // A field that the schema strips is lost too, but unread.
-      const reader = new InputSpy(withFields(input, others), named, false);
-      const plain = await this.#run(reader.input);
-      for (const field of named) {
-        const isDropping = lostNames(field, checked).some((lost) => reader.read.has(lost));
-        if (isDropping && !differsAt(field, output, plain)) decoded.add(field);
-      }
+    // A random default looks computed if it happens to repeat its value, or to change with the input.
+    let steady = [...decoded.filter(({ value }) => !isContainer(value)), ...dependent];
+    for (let draw = 0; draw < DRAWS && steady.length > 0; draw++) {
+      const output = await this.#run(withFields(base, []));
+      if (output !== REFUSED) steady = steady.filter((field) => !differsAt(field, checked.output, output));
     }
-    return decoded;
+    if (this.#steady.size >= KNOWN_MAX) this.#steady.clear();
+    if (new Set(steady).size === fields.length) this.#steady.add(nameOf(fields[0] as AddedField));
+    return [...steady, ...decoded.filter(({ value }) => isContainer(value))];
+  }
+
+  #isSteady([field]: readonly AddedField[]): boolean {
+    return this.#steady.has(nameOf(field as AddedField));
+  }
+
+  /** Whether the field's name has had several proven defaults, as ids and times have. */
+  #varies(field: AddedField): boolean {
+    return (this.#known.get(nameOf(field))?.size ?? 0) > 1;
   }
 
   #isKnown(field: AddedField): boolean {
@@ -131,53 +148,6 @@ function isId({ value }: AddedField): boolean {
   return typeof value === 'string' && value.length >= ID_CHARS_MIN && /\d/.test(value);
 }
 
-/** Whether the value has a string other than a date. */
-function hasText(value: unknown): boolean {
-  if (isObject(value)) return Object.values(value).some(hasText);
-  return typeof value === 'string' && !/^\d{4}-\d\d-\d\d/.test(value);
-}
-
-/** Returns the names that the field's object has in the input, but not in the output. */
-function lostNames(field: AddedField, { input, output }: Checked): readonly string[] {
-  const kept = holderOf(output, field);
-  return Object.keys(holderOf(input, field)).filter((name) => !(name in kept));
-}
-
-/** Each offer has its own step, or a field that is computed from an id would seem to return its offer. */
-function offerFor({ path, value }: AddedField, at: number): AddedField {
-  return { path, value: similarTo(value, 9 - (at % 9)) };
-}
-
-/** A change of the last digit keeps most ids and dates valid. */
-function similarTo(value: unknown, step: number): unknown {
-  if (typeof value === 'number') return value + step;
-  if (isObject(value) && Object.keys(value).length > 0) {
-    const [[name, field]] = Object.entries(value) as [[string, unknown]];
-    return Object.assign(Array.isArray(value) ? [...value] : { ...value }, { [name]: similarTo(field, step) });
-  }
-  if (typeof value !== 'string') return !value;
-
-  for (let at = value.length - 1; at >= 0; at--) {
-    const digit = value.charCodeAt(at) - 48;
-    if (digit >= 0 && digit <= 9) return value.slice(0, at) + String((digit + step) % 10) + value.slice(at + 1);
-  }
-  return value + String(step);
-}
-
-/** The offers are not enumerable, so that a loose schema does not pass them on. */
-function withOffers(input: unknown, offers: readonly AddedField[]): unknown {
-  for (const offer of offers) {
-    Object.defineProperty(holderOf(input, offer), nameOf(offer), { value: offer.value, writable: true });
-  }
-  return input;
-}
-
-function isReturned({ path, value }: AddedField, first: unknown, output: unknown): boolean {
-  const returned = valueAt(output, path);
-  if (!(valueAt(first, path) instanceof Date)) return returned === value;
-  return returned instanceof Date && returned.getTime() === Date.parse(value as string);
-}
-
 /** Collects the fields that only the output has, in the form in which JSON would store them. */
 function missingFields(input: unknown, output: unknown, path: string[], found: AddedField[]): AddedField[] {
   if (Array.isArray(output) && Array.isArray(input)) {
@@ -188,7 +158,7 @@ function missingFields(input: unknown, output: unknown, path: string[], found: A
       path.pop();
     }
   }
-  if (!isObject(input) || Array.isArray(input) || !isPlain(output)) return found;
+  if (!isContainer(input) || Array.isArray(input) || !isPlain(output)) return found;
 
   for (const name in output) {
     const field = output[name];

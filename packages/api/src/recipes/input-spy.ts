@@ -7,6 +7,8 @@ export class InputSpy {
   readonly asked: Set<AddedField> = new Set();
   /** The names that were read in those objects. */
   readonly read: Set<string | symbol> = new Set();
+  /** Whether the schema has listed the names of such an object, as it does to copy it. */
+  hasListed: boolean = false;
   readonly #supplies: boolean;
 
   /** With `supplies`, a schema that asks for a missing field gets its value. */
@@ -38,6 +40,10 @@ export class InputSpy {
       get: (_, name) => {
         this.read.add(name);
         return name in holder ? holder[name] : ask(name)?.value;
+      },
+      ownKeys: () => {
+        this.hasListed = true;
+        return Reflect.ownKeys(holder);
       },
       has: (_, name) => name in holder || ask(name) !== undefined,
       getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(holder, name) ?? ask(name),

@@ -1,6 +1,6 @@
 /** Tests which fields a write with a schema stores: the schema's defaults, and those that the schema does not know. */
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { createCipheriv, createDecipheriv, randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import type { Schema } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
@@ -188,13 +188,90 @@ test('a write stores no decoded secret, even if the schema would accept it as in
     for (const schema of [
       z.looseObject({ box }).transform((old) => ({ plain: atob(old.box), ...old })),
       z.object({ box, plain: text }).transform((old) => ({ plain: old.plain ?? atob(old.box) })),
+      z.object({ box, plain: text }).transform((old) => ({ ...old, plain: old.plain ?? atob(old.box) })),
       z
         .object({ box, inner: z.object({ text }).optional() })
         .transform(({ box }) => ({ box, inner: { text: atob(box) } })),
       z.union([z.object({ plain: box }), z.object({ box }).transform((old) => ({ plain: atob(old.box) }))]),
     ]) {
-      assert.deepEqual(await stored(schema, { box: btoa(secret) }), { box: btoa(secret) });
+      for (const _ of ['first', 'second', 'third']) {
+        assert.deepEqual(await stored(schema, { box: btoa(secret) }), { box: btoa(secret) });
+      }
     }
+  }
+});
+
+test('a write stores no decrypted secret of any type, and the defaults beside it', async () => {
+  const [key, iv] = [Buffer.alloc(32, 1), Buffer.alloc(12, 2)];
+  const decrypt = (box: string): unknown => {
+    const [, data = '', tag = ''] = box.split(':');
+    const decipher = createDecipheriv('aes-256-gcm', key, iv).setAuthTag(Buffer.from(tag, 'hex'));
+    return JSON.parse(decipher.update(data, 'hex', 'utf8') + decipher.final('utf8'));
+  };
+  const record = z.object({
+    id: z.uuid(),
+    box: z.string().startsWith('v1:'),
+    plain: z.unknown().optional(),
+    role: z.string().default('user'),
+    meta: z.object({ key: z.string() }).default(() => ({ key: randomUUID() })),
+  });
+  const decrypting = record.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) }));
+  const awaiting = record.transform(async (old) => ({ ...old, plain: old.plain ?? (await decrypt(old.box)) }));
+  const namesFor = async (schema: Schema<unknown, unknown>, secret: unknown): Promise<string[]> => {
+    const cipher = createCipheriv('aes-256-gcm', key, iv);
+    const data = cipher.update(JSON.stringify(secret), 'utf8', 'hex') + cipher.final('hex');
+    const box = `v1:${data}:${cipher.getAuthTag().toString('hex')}`;
+    return Object.keys((await stored(schema, { id: randomUUID(), box })) as object).toSorted();
+  };
+
+  const texts = ['pw', 'sk_live_1234567890123456', { password: 'pw' }];
+  for (const secret of [...texts, 4711, '1990-01-31T00:00:00.000Z']) {
+    assert.deepEqual(await namesFor(decrypting, secret), ['box', 'id', 'meta', 'role']);
+  }
+  for (const secret of texts) assert.deepEqual(await namesFor(awaiting, secret), ['box', 'id', 'meta']);
+});
+
+test('an async schema stores a constant default beside a UUID', async () => {
+  const schema = z.object({ id: z.string(), role: z.string().default('user') }).refine(async () => true);
+  const id = randomUUID();
+  assert.deepEqual(await stored(schema, { id }), { id, role: 'user' });
+});
+
+test('a default object is stored without the fields that a transform has added to it', async () => {
+  for (const object of [z.object, z.looseObject]) {
+    const login = object({ user: random }).transform((old) => ({ ...old, password: 'plain' }));
+    const result = (await stored(z.object({ login: login.prefault({}) }), {})) as { login: object };
+    assert.deepEqual(Object.keys(result.login), ['user']);
+  }
+});
+
+test('a schema never gets a changed URL, word or date of the value', async () => {
+  const seen = new Set<string>();
+  const text = z.string().refine((given) => seen.add(given));
+  const texts = ['https://example.com/Ab3dEf9hIj', 'Completed', 'db1.example.com', '2027-01-31T10:00:00Z'];
+  await stored(z.object({ texts: z.array(text), role: z.string().default('user') }), { texts });
+  assert.deepEqual([...seen], texts);
+});
+
+test('a write stores a time, also behind a copy of the input or beside an id that the schema checks', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: 1_800_000_000_000 });
+  const times = z.object({ id: z.uuid(), at: z.coerce.date().default(() => new Date()), ms: n.default(Date.now) });
+  const copying = z.preprocess((given) => ({ ...(given as object) }), times);
+  for (const schema of [copying, times.catch({ id: '', at: new Date(0), ms: 0 })]) {
+    const id = randomUUID();
+    assert.deepEqual(await stored(schema, { id }), { id, at: new Date().toISOString(), ms: Date.now() });
+  }
+});
+
+test('a write stores a coin flip of a schema that catches its errors, or drops a field', async () => {
+  let flips = 0;
+  const flip = z
+    .string()
+    .regex(/^[ab]$/)
+    .default(() => (++flips % 7 === 0 ? 'a' : 'b'));
+  const dropping = z.object({ flip, old: n }).transform(({ old: _, ...rest }) => rest);
+  for (const schema of [z.object({ flip }).catch({ flip: 'b' }), dropping]) {
+    for (let write = 0; write < 8; write++) assert.ok('flip' in ((await stored(schema, { old: 1 })) as object));
   }
 });
 
