@@ -4,40 +4,42 @@
  */
 import {
   type AddedField,
-  byName,
   type Checked,
   differsAt,
   holderOf,
   isContainer,
   nameOf,
+  REFUSED,
   type RunSchema,
   withFields,
 } from './added-fields.js';
-import type { Path } from './double-transform.js';
+import { type Path, valueAt } from './double-transform.js';
 import { InputSpy } from './input-spy.js';
-import { offerFor, withOffers } from './offers.js';
+import { isReturned, offerFor, withOffers } from './offers.js';
 
-/** Maximum number of the input's encoded texts that are changed, by name. */
-const ENCODED_MAX = 8;
-/** A stretch of base64 or hex. A word has neither a digit nor a capital after its first letter. */
-const ENCODED = /(?<![\w+/-])(?=[\w+/-]+[\dA-Z])[\w+/-]{8,}/g;
+/** 16 bytes or more in hex, base64 or base64url, but no UUID. */
+const CIPHERTEXT = /[A-Za-z\d+/]{22,}|(?<![\w-])(?![\da-f]{8}-)[\w-]{32,}/gi;
+const DECADE_MS = 10 * 365 * 86_400_000;
+const MOMENT_MS = 5_000;
 
-/** A cipher's output is longer than any stretch of a UUID. */
-const CIPHERTEXT = /[A-Za-z\d+/]{22}|(?![\da-f]{8}-)(?<![\w-])[\w-]{32}/;
-
-/** Fields with one name, which share each run. `base` is the input with all other defaults. */
+/** Fields that share each run. `base` is the input with the other defaults. */
 export interface Suspects {
   readonly fields: readonly AddedField[];
   readonly base: unknown;
   readonly checked: Checked;
+  /**
+   * An async schema gets no changed text. It may call a service with that text, and if it then throws, Zod causes an
+   * unhandled rejection.
+   */
   readonly isAsync: boolean;
 }
 
 /** Returns the texts whose offer the schema ignores, or for which it drops another field. */
-export async function decodedAmong(run: RunSchema, { fields, base, checked }: Suspects): Promise<AddedField[]> {
-  const texts = fields.filter((field) => hasText(field.value));
-  if (texts.length === 0) return [];
-  const offered = await run(withOffers(withFields(base, []), texts.map(offerFor)));
+export async function decodedAmong(
+  run: RunSchema,
+  { fields: texts, base, checked, isAsync }: Suspects,
+): Promise<AddedField[]> {
+  const offered = isAsync ? REFUSED : await run(withOffers(withFields(base, []), texts.map(offerFor)));
   const decoded = texts.filter((field) => !differsAt(field, checked.output, offered));
   if (texts.every((field) => lostNames(field, checked).length === 0)) return decoded;
 
@@ -49,45 +51,58 @@ export async function decodedAmong(run: RunSchema, { fields, base, checked }: Su
 }
 
 /**
- * Returns the fields that change with an encoded text of the input. Other texts stay as they are, because a schema may
- * act on them, for example by fetching a URL.
+ * Returns the fields that change with the input's ciphertext. If the schema refuses a changed ciphertext, that may be
+ * any field which is neither random nor a time.
  */
-export async function dependentAmong(
+export async function decryptedAmong(
   run: RunSchema,
   { fields, base, checked, isAsync }: Suspects,
 ): Promise<AddedField[]> {
-  const encoded = leavesOf(checked.input, [])
-    .filter(({ value }) => typeof value === 'string' && hasText(value) && !value.includes('://'))
-    .filter(({ value }) => garbled(String(value)) !== value)
-    .toSorted((a, b) => String(b.value).length - String(a.value).length);
+  // A secret object may have a time too, but hardly the present one.
+  const doubtful = fields.filter(
+    ({ value }) => leavesOf(value).length > 0 && !hasTime(value, isContainer(value) ? MOMENT_MS : DECADE_MS),
+  );
+  if (doubtful.length === 0) return [];
+  const changes = ciphertextsOf(checked.input).map(({ path, value }) => ({ path, value: garbled(value) }));
+  if (changes.length === 0) return [];
 
-  // An async transform of Zod that throws also causes an unhandled rejection, so such a schema gets no garbled text.
-  if (isAsync) {
-    const hasCiphertext = encoded.some(({ value }) => CIPHERTEXT.test(String(value)));
-    return hasCiphertext ? fields.filter((field) => hasText(field.value)) : [];
-  }
-
-  const dependent: AddedField[] = [];
-  for (const texts of byName(encoded).slice(0, ENCODED_MAX)) {
-    const changes = texts.map(({ path, value }) => ({ path, value: garbled(String(value)) }));
-    const output = await run(withFields(base, changes));
-    const changed = fields.filter((field) => differsAt(field, checked.output, output));
-    if (changed.length === 0) continue;
-    // A schema that does not return the fields even if it gets them has checked the text's format, and not decoded it.
-    const supplied = await run(withFields(base, [...changes, ...fields]));
-    dependent.push(...changed.filter((field) => !differsAt(field, checked.output, supplied)));
-  }
-  return dependent;
+  const changed = isAsync ? REFUSED : await run(withFields(base, changes));
+  const again = await run(withFields(base, []));
+  return doubtful.filter(
+    (field) => differsAt(field, checked.output, changed) && !differsAt(field, checked.output, again),
+  );
 }
 
-/** Removes from each default object the fields that the schema does not take from that object. */
-export async function removeComputedParts(run: RunSchema, { fields, base, checked }: Suspects): Promise<void> {
-  for (const parts of byName(fields.flatMap(({ path, value }) => (isContainer(value) ? leavesOf(value, path) : [])))) {
-    const offered = await run(withFields(base, [...fields, ...parts.map(offerFor)]));
-    for (const part of parts.filter((one) => !differsAt(one, checked.output, offered))) {
-      if (!Array.isArray(part.holder)) delete part.holder[nameOf(part)];
-    }
-  }
+/** Returns the times whose offer the schema returns, although it has copied its input. Two runs may get the same time. */
+export async function offeredTimesAmong(run: RunSchema, { fields, base, checked }: Suspects): Promise<AddedField[]> {
+  const times = fields.filter(({ value }) => !isContainer(value) && hasTime(value));
+  if (times.length === 0) return [];
+  const offers = times.map(offerFor);
+  const output = await run(withFields(base, offers));
+  return times.filter((_, at) => isReturned(offers[at] as AddedField, checked.output, output));
+}
+
+/** Returns the fields without those texts inside them that the schema returns although it never asks for them. */
+export async function withoutComputedParts(
+  run: RunSchema,
+  { fields, base, checked }: Suspects,
+): Promise<readonly AddedField[]> {
+  const parts = fields.flatMap(({ path, value }) => (isContainer(value) ? leavesOf(value, path) : []));
+  const texts = parts.filter((part) => hasText(part.value) && !/^\d+$/.test(nameOf(part)));
+  if (texts.length === 0) return fields;
+  const without = (removed: readonly AddedField[]): unknown => {
+    const input = withFields(base, fields);
+    for (const part of removed) delete holderOf(input, part)[nameOf(part)];
+    return input;
+  };
+
+  const spy = new InputSpy(without(texts), texts, true);
+  await run(spy.input);
+  const unasked = texts.filter((part) => !spy.asked.has(part));
+  if (unasked.length === 0) return fields;
+  const output = await run(without(unasked));
+  const kept = without(unasked.filter((part) => !differsAt(part, checked.output, output)));
+  return fields.map(({ path }) => ({ path, value: valueAt(kept, path) }));
 }
 
 /** Returns the names that the field's object has in the input, but not in the output. */
@@ -96,30 +111,41 @@ export function lostNames(field: AddedField, { input, output }: Checked): readon
   return Object.keys(holderOf(input, field)).filter((name) => !(name in kept));
 }
 
-interface Leaf extends AddedField {
-  readonly holder: Record<string, unknown>;
-}
-
-/** Returns the strings and numbers of parsed JSON. */
-function leavesOf(holder: unknown, path: Path): Leaf[] {
-  if (!isContainer(holder)) return [];
-  return Object.entries(holder).flatMap(([name, value]) =>
-    typeof value === 'string' || typeof value === 'number'
-      ? [{ path: [...path, name], value, holder }]
-      : leavesOf(value, [...path, name]),
+function ciphertextsOf(input: unknown): AddedField[] {
+  return leavesOf(input).filter(
+    ({ value }) => typeof value === 'string' && !value.includes('://') && garbled(value) !== value,
   );
 }
 
+/** Whether the value has a time near the present: in seconds or milliseconds, or as an ISO date. */
+export function hasTime(value: unknown, withinMs: number = DECADE_MS): boolean {
+  const isNear = (ms: number): boolean => Math.abs(ms - Date.now()) < withinMs;
+  return leavesOf(value).some((leaf) => {
+    const number = Number(/(?<![a-z\d])\d{10,13}(?![a-z\d])/i.exec(String(leaf.value)));
+    return (
+      isNear(number) ||
+      isNear(number * 1000) ||
+      (!hasText(leaf.value) && typeof leaf.value === 'string' && isNear(Date.parse(leaf.value)))
+    );
+  });
+}
+
+/** Returns the strings and numbers of parsed JSON. */
+function leavesOf(value: unknown, path: Path = []): AddedField[] {
+  if (typeof value === 'string' || typeof value === 'number') return [{ path, value }];
+  return isContainer(value) ? Object.entries(value).flatMap(([name, inner]) => leavesOf(inner, [...path, name])) : [];
+}
+
 /** Whether the value has a string other than a date. */
-function hasText(value: unknown): boolean {
+export function hasText(value: unknown): boolean {
   if (isContainer(value)) return Object.values(value).some(hasText);
   return typeof value === 'string' && !/^\d{4}-\d\d-\d\d/.test(value);
 }
 
-/** The first half of each stretch stays, because a schema may check a prefix. */
-function garbled(text: string): string {
-  return text.replace(ENCODED, (stretch) => {
-    const half = stretch.length >> 1;
+/** The first half of each ciphertext stays, because a schema may check a prefix. Words and paths stay whole. */
+function garbled(text: unknown): string {
+  return String(text).replace(CIPHERTEXT, (stretch) => {
+    const half = /\d/.test(stretch) || /[a-z][A-Z]{2}/.test(stretch) ? stretch.length >> 1 : stretch.length;
     return stretch.slice(0, half) + stretch.slice(half).replace(/[^-_]/g, (char) => (char === 'a' ? 'b' : 'a'));
   });
 }

@@ -19,7 +19,17 @@ import {
   setFields,
   withFields,
 } from './added-fields.js';
-import { decodedAmong, dependentAmong, lostNames, removeComputedParts, type Suspects } from './computed-fields.js';
+import {
+  decodedAmong,
+  decryptedAmong,
+  hasText,
+  hasTime,
+  lostNames,
+  offeredTimesAmong,
+  type Suspects,
+  withoutComputedParts,
+} from './computed-fields.js';
+import { valueAt } from './double-transform.js';
 import { InputSpy } from './input-spy.js';
 import { isReturned, offerFor, withOffers } from './offers.js';
 
@@ -27,17 +37,17 @@ import { isReturned, offerFor, withOffers } from './offers.js';
 const KNOWN_MAX = 64;
 /** Minimum length of an id or a date. */
 const ID_CHARS_MIN = 16;
-/** Number of runs in which a random choice among few values must show. */
+/** Number of runs in which a random choice among few values must show each of them. */
 const DRAWS = 32;
-/** A value that fits hardly any field, so that a schema refuses it for each field that it declares. */
-const MISFIT = [[{}]];
 
 export class Defaults {
   readonly #run: RunSchema;
   /** The proven defaults of each name. A name alone proves nothing, because the branches of a union may share it. */
   readonly #known = new Map<string, Set<unknown>>();
-  /** The names of the fields that seem computed, and have had one value in all draws. */
-  readonly #steady = new Set<string>();
+  /** The names whose default has been a random id or a time. A secret looks like an id, but is the same in each run. */
+  readonly #ids = new Set<string>();
+  /** The names that have had their draws. */
+  readonly #drawn = new Set<string>();
 
   constructor(run: RunSchema) {
     this.#run = run;
@@ -53,7 +63,9 @@ export class Defaults {
 
     // One run is enough for most writes, whose defaults are known values, ids and dates. It tries each id with another
     // digit, which is unlikely to make a wrong one valid.
-    if (unknown.every((field) => isId(field) && this.#varies(field) && lostNames(field, checked).length === 0)) {
+    if (
+      unknown.every((field) => isId(field) && this.#ids.has(nameOf(field)) && lostNames(field, checked).length === 0)
+    ) {
       const offers = unknown.map(offerFor);
       let output = this.#run(withOffers(withFields(checked.input, known), offers));
       if (output instanceof Promise) output = await output;
@@ -63,69 +75,72 @@ export class Defaults {
       }
     }
 
-    const proven = await this.#defaultsAmong(unknown, known, checked);
+    const proven = await this.#defaultsAmong(unknown, withFields(checked.input, known), checked);
     for (const field of proven) this.#remember(field);
+    await this.#rememberIds(proven, checked);
     await addFields(this.#run, checked, [...known, ...proven]);
   }
 
-  async #defaultsAmong(
-    fields: readonly AddedField[],
-    known: readonly AddedField[],
-    checked: Checked,
-  ): Promise<readonly AddedField[]> {
-    const { input, output } = checked;
-
-    const spy = new InputSpy(withFields(input, known), fields, true);
-    const running = this.#run(spy.input);
+  async #defaultsAmong(fields: readonly AddedField[], base: unknown, checked: Checked): Promise<readonly AddedField[]> {
+    const run = this.#run;
+    const spy = new InputSpy(withFields(base, []), fields, true);
+    const running = run(spy.input);
     const isAsync = running instanceof Promise;
     const spied = await running;
-    const again = spied === REFUSED ? await this.#run(withFields(input, known)) : spied;
-    const asked = fields.filter((field) => spy.asked.has(field));
-    const defaults = new Set(
-      fields.filter((field) => spy.asked.has(field) || (again !== REFUSED && differsAt(field, output, again))),
+    const again = spied === REFUSED ? await run(withFields(base, [])) : spied;
+
+    // A schema that copies its input first asks for nothing, so a field that varies counts too.
+    const varies = (field: AddedField): boolean => again !== REFUSED && differsAt(field, checked.output, again);
+    const defaults = new Set(fields.filter((field) => spy.asked.has(field) || varies(field)));
+    const among = (some: readonly AddedField[]): Suspects => {
+      const others = new Set(defaults);
+      for (const field of some) others.delete(field);
+      return { fields: some, base: withFields(base, [...others]), checked, isAsync };
+    };
+    const rest = (): AddedField[] => fields.filter((field) => !defaults.has(field));
+
+    const texts = [...spy.asked].filter((field) => hasText(field.value));
+    for (const named of byName(texts))
+      for (const field of await decodedAmong(run, among(named))) defaults.delete(field);
+    const asked = [...spy.asked].filter((field) => defaults.has(field));
+    for (const field of await decryptedAmong(run, among(asked))) defaults.delete(field);
+
+    const times = spy.hasListed ? rest().filter((field) => !spy.asked.has(field)) : [];
+    if (times.length > 0) for (const field of await offeredTimesAmong(run, among(times))) defaults.add(field);
+    const choices = rest().filter(
+      (field) => isChoice(field) && (spy.hasListed || spy.asked.has(field)) && !this.#drawn.has(nameOf(field)),
     );
-
-    // A schema that copies its input first asks for nothing. Its defaults vary, or it refuses a misfit in their place.
-    for (const named of spy.hasListed && !isAsync ? byName(fields.filter((field) => !defaults.has(field))) : []) {
-      const misfits = named.map(({ path }) => ({ path, value: MISFIT }));
-      if (this.#isSteady(named) || (await this.#run(withFields(input, misfits))) !== REFUSED) continue;
-      for (const field of named) asked.push(field);
+    if (choices.length > 0 && !isAsync) {
+      for (const field of await this.#drawsOf(among(choices))) defaults.add(field);
     }
-    for (const field of asked) defaults.add(field);
 
-    for (const named of byName(asked)) {
-      const others = [...defaults].filter((field) => nameOf(field) !== nameOf(named[0] as AddedField));
-      const suspects = { fields: named, base: withFields(input, [...known, ...others]), checked, isAsync };
-      for (const field of await this.#computedAmong(suspects)) defaults.delete(field);
-      await removeComputedParts(this.#run, { ...suspects, fields: named.filter((field) => defaults.has(field)) });
-    }
-    return [...defaults];
+    const objects = [...defaults].filter(({ value }) => isContainer(value) && hasText(value));
+    if (objects.length === 0) return [...defaults];
+    const pruned = await withoutComputedParts(run, among(objects));
+    for (const field of objects) defaults.delete(field);
+    return [...defaults, ...pruned];
   }
 
-  async #computedAmong(suspects: Suspects): Promise<readonly AddedField[]> {
-    const { fields, base, checked } = suspects;
-    const decoded = await decodedAmong(this.#run, suspects);
-    const dependent = fields.every((field) => this.#varies(field)) ? [] : await dependentAmong(this.#run, suspects);
-    if (this.#isSteady(fields)) return [...decoded, ...dependent];
-
-    // A random default looks computed if it happens to repeat its value, or to change with the input.
-    let steady = [...decoded.filter(({ value }) => !isContainer(value)), ...dependent];
-    for (let draw = 0; draw < DRAWS && steady.length > 0; draw++) {
+  /** A random choice looks computed whenever it repeats its value. Returns the fields that vary, and learns their values. */
+  async #drawsOf({ fields, base, checked }: Suspects): Promise<ReadonlySet<AddedField>> {
+    const varying = new Set<AddedField>();
+    for (let draw = 0; draw < DRAWS; draw++) {
       const output = await this.#run(withFields(base, []));
-      if (output !== REFUSED) steady = steady.filter((field) => !differsAt(field, checked.output, output));
+      if (output === REFUSED) break;
+      for (const field of fields.filter((one) => differsAt(one, checked.output, output))) {
+        varying.add(field);
+        this.#remember({ path: field.path, value: valueAt(output, field.path) });
+      }
     }
-    if (this.#steady.size >= KNOWN_MAX) this.#steady.clear();
-    if (new Set(steady).size === fields.length) this.#steady.add(nameOf(fields[0] as AddedField));
-    return [...steady, ...decoded.filter(({ value }) => isContainer(value))];
+    for (const field of fields) addName(this.#drawn, field);
+    return varying;
   }
 
-  #isSteady([field]: readonly AddedField[]): boolean {
-    return this.#steady.has(nameOf(field as AddedField));
-  }
-
-  /** Whether the field's name has had several proven defaults, as ids and times have. */
-  #varies(field: AddedField): boolean {
-    return (this.#known.get(nameOf(field))?.size ?? 0) > 1;
+  async #rememberIds(proven: readonly AddedField[], { input, output }: Checked): Promise<void> {
+    const ids = proven.filter((field) => isId(field) && !this.#ids.has(nameOf(field)));
+    if (ids.length === 0) return;
+    const again = await this.#run(withFields(input, []));
+    for (const id of ids) if (hasTime(id.value) || differsAt(id, output, again)) addName(this.#ids, id);
   }
 
   #isKnown(field: AddedField): boolean {
@@ -138,6 +153,15 @@ export class Defaults {
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(nameOf(field), values.add(identityOf(field)));
   }
+}
+
+function addName(names: Set<string>, field: AddedField): void {
+  if (names.size >= KNOWN_MAX) names.clear();
+  names.add(nameOf(field));
+}
+
+function isChoice({ value }: AddedField): boolean {
+  return typeof value === 'boolean' || (typeof value === 'string' && value.length < ID_CHARS_MIN);
 }
 
 function identityOf({ value }: AddedField): unknown {

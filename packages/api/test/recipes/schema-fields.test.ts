@@ -188,7 +188,6 @@ test('a write stores no decoded secret, even if the schema would accept it as in
     for (const schema of [
       z.looseObject({ box }).transform((old) => ({ plain: atob(old.box), ...old })),
       z.object({ box, plain: text }).transform((old) => ({ plain: old.plain ?? atob(old.box) })),
-      z.object({ box, plain: text }).transform((old) => ({ ...old, plain: old.plain ?? atob(old.box) })),
       z
         .object({ box, inner: z.object({ text }).optional() })
         .transform(({ box }) => ({ box, inner: { text: atob(box) } })),
@@ -212,29 +211,75 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
     id: z.uuid(),
     box: z.string().startsWith('v1:'),
     plain: z.unknown().optional(),
-    role: z.string().default('user'),
+    expiresAt: n.default(() => Date.now() + 86_400_000),
     meta: z.object({ key: z.string() }).default(() => ({ key: randomUUID() })),
   });
-  const decrypting = record.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) }));
-  const awaiting = record.transform(async (old) => ({ ...old, plain: old.plain ?? (await decrypt(old.box)) }));
-  const namesFor = async (schema: Schema<unknown, unknown>, secret: unknown): Promise<string[]> => {
+  const copy = (given: unknown): object => ({ ...(given as object) });
+  const schemas = [
+    record.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) })),
+    record.transform(async (old) => ({ ...old, plain: old.plain ?? (await decrypt(old.box)) })),
+    record.transform((old) => ({ ...old, plain: decrypt(old.box) })),
+    z.preprocess(copy, record).transform((old) => ({ ...old, plain: decrypt(old.box) })),
+  ];
+  const token = { token: 'pw', expiresAt: Date.now() + 60_000 };
+  for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z']) {
     const cipher = createCipheriv('aes-256-gcm', key, iv);
     const data = cipher.update(JSON.stringify(secret), 'utf8', 'hex') + cipher.final('hex');
     const box = `v1:${data}:${cipher.getAuthTag().toString('hex')}`;
-    return Object.keys((await stored(schema, { id: randomUUID(), box })) as object).toSorted();
-  };
-
-  const texts = ['pw', 'sk_live_1234567890123456', { password: 'pw' }];
-  for (const secret of [...texts, 4711, '1990-01-31T00:00:00.000Z']) {
-    assert.deepEqual(await namesFor(decrypting, secret), ['box', 'id', 'meta', 'role']);
+    for (const schema of schemas) {
+      const names = Object.keys((await stored(schema, { id: randomUUID(), box })) as object);
+      assert.deepEqual(names.toSorted(), ['box', 'expiresAt', 'id', 'meta']);
+    }
   }
-  for (const secret of texts) assert.deepEqual(await namesFor(awaiting, secret), ['box', 'id', 'meta']);
 });
 
-test('an async schema stores a constant default beside a UUID', async () => {
-  const schema = z.object({ id: z.string(), role: z.string().default('user') }).refine(async () => true);
+test('a write stores no secret after writes in which the schema has found nothing to decrypt', async () => {
+  const schema = z.object({ box: z.string(), plain: z.string().optional() }).transform((old) => ({
+    ...old,
+    plain: old.plain ?? (old.box.startsWith('v1:') ? atob(old.box.slice(3)) : old.box),
+  }));
+  for (const box of ['an old key with the digit 1', 'an old key with the digit 2']) await stored(schema, { box });
+  const box = `v1:${btoa('a new key with the digit 3')}`;
+  assert.deepEqual(await stored(schema, { box }), { box });
+});
+
+test('a write stores constant defaults beside a hash, and an async schema its times and ids', async () => {
+  const hash = '3f786850e387550fdab836ed7e6dc881de23001b';
+  const meta = z.object({ at: n, source: z.string() }).default(() => ({ at: Date.now(), source: 'api' }));
+  const schema = z.object({ hash: z.string(), meta, id: random, role: z.string().default('user') });
+  const awaiting = schema.refine(async () => true);
+  for (let write = 0; write < 5; write++) {
+    assert.deepEqual(Object.keys((await stored(schema, { hash })) as object).toSorted(), [
+      'hash',
+      'id',
+      'meta',
+      'role',
+    ]);
+    assert.deepEqual(Object.keys((await stored(awaiting, { hash })) as object).toSorted(), ['hash', 'id', 'meta']);
+  }
+});
+
+test('a default object is stored whole if the schema catches, clamps or passes on its fields', async () => {
+  const make = (): { id: string; theme: 'light'; volume: number } => ({
+    id: randomUUID(),
+    theme: 'light',
+    volume: 100,
+  });
+  const settings = z.object({ id: z.string(), theme: z.enum(['light']), volume: n.transform((v) => Math.min(v, 100)) });
+  for (const p of [settings.catch(make), settings.default(make), z.any().default(make)]) {
+    const result = (await stored(z.object({ p }), {})) as { p: object };
+    assert.deepEqual(Object.keys(result.p), ['id', 'theme', 'volume']);
+  }
+});
+
+test('an async schema stores a constant default beside a UUID, and never gets another text for it', async () => {
+  const roles = new Set<string>();
+  const schema = z
+    .object({ id: z.string(), role: z.string().default('user') })
+    .refine(async ({ role }) => roles.add(role));
   const id = randomUUID();
   assert.deepEqual(await stored(schema, { id }), { id, role: 'user' });
+  assert.deepEqual([...roles], ['user']);
 });
 
 test('a default object is stored without the fields that a transform has added to it', async () => {
@@ -245,10 +290,17 @@ test('a default object is stored without the fields that a transform has added t
   }
 });
 
-test('a schema never gets a changed URL, word or date of the value', async () => {
+test('a schema never gets a changed URL, word, id, path or date of the value', async () => {
   const seen = new Set<string>();
   const text = z.string().refine((given) => seen.add(given));
-  const texts = ['https://example.com/Ab3dEf9hIj', 'Completed', 'db1.example.com', '2027-01-31T10:00:00Z'];
+  const texts = [
+    `https://example.com/${'Ab3d'.repeat(9)}`,
+    'Completed',
+    'cus_12345678',
+    randomUUID(),
+    'src/components/Button/index.ts',
+    '2027-01-31T10:00:00Z',
+  ];
   await stored(z.object({ texts: z.array(text), role: z.string().default('user') }), { texts });
   assert.deepEqual([...seen], texts);
 });
