@@ -271,7 +271,8 @@ export class ProcessCluster {
     writeFileSync(
       envFile,
       Object.entries(env)
-        .map(([key, value]) => `${key}="${value}"\n`)
+        // A Windows path needs single quotes, because its backslashes would be escapes.
+        .map(([key, value]) => (value.includes('\\') ? `${key}='${value}'\n` : `${key}="${value}"\n`))
         .join(''),
     );
 
