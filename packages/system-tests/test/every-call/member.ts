@@ -104,7 +104,8 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
   const mustStay = (id: number): boolean =>
     member.cluster.status().members.some((one) => one.id === id && endpoints.includes(one.clientAddress));
   const caller = new Caller({ surface, random, about, journal, mustStay });
-  caller.adopt('replica.Member', member);
+  caller.adopt('member.BareMember', member);
+  caller.adopt('api.Kv', member.kv);
   const { client, kv, leases } = new ClientStore(new Client({ endpoints: [...endpoints] }));
   caller.adopt('client.Client', client);
   caller.adopt('api.Kv', kv);

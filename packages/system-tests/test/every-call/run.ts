@@ -43,7 +43,7 @@ export interface RunResult {
 
 type Entry = Written | { readonly end: End };
 
-const PACKAGES = ['replica', 'client', 'raft'];
+const PACKAGES = ['member', 'client', 'raft'];
 const MEMBER_PROGRAM = fileURLToPath(new URL('./member.js', import.meta.url));
 /** Name of the file, in the cluster's directory, from which every member reads the fuzzer's settings. */
 const ORDERS_FILE = 'orders.json';
@@ -63,6 +63,9 @@ export async function callEverything(options: RunOptions): Promise<RunResult> {
   const run = await Run.start(options);
   try {
     return await run.finish();
+  } catch (error) {
+    // A call that was wrongly accepted may be the cause of a difference from the model.
+    throw run.faults.size === 0 ? error : new Error([...run.faults].join('\n\n'), { cause: error });
   } finally {
     await run.stop();
   }
@@ -74,7 +77,7 @@ class Run {
   readonly #surface = readSurface(PACKAGES);
   readonly #stores = new PossibleStores();
   readonly #result: RunResult = { calls: 0, taken: 0, refused: 0, writes: 0, kills: 0, functions: new Set() };
-  readonly #faults = new Set<string>();
+  readonly faults = new Set<string>();
   /** The call counts that each member's process has reported so far. */
   readonly #reported = new Map<string, Pick<Report, 'calls' | 'taken' | 'refused'>>();
   #restarts = 0;
@@ -128,7 +131,7 @@ class Run {
     await Promise.all(members.map((member) => member.kill()));
     await this.#restart(members);
     await this.#compare();
-    if (this.#faults.size > 0) throw new Error([...this.#faults].join('\n\n'));
+    if (this.faults.size > 0) throw new Error('some calls were faulty');
     return this.#result;
   }
 
@@ -180,7 +183,7 @@ class Run {
     this.#result.taken += report.taken - taken;
     this.#result.refused += report.refused - refused;
     for (const name of report.functions) this.#result.functions.add(name);
-    for (const fault of report.faults) this.#faults.add(fault);
+    for (const fault of report.faults) this.faults.add(fault);
   }
 
   #connect(member: ProcessMember): Promise<Socket> {
