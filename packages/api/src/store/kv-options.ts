@@ -59,10 +59,7 @@ export interface AllPutOptions extends CallOptions, PutSettings, Guards {}
 /** Options of a put. `ttlMs`, `lease` and `keepLease` are mutually exclusive. */
 export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
   (
-    | (Pick<AllPutOptions, 'ttlMs'> & {
-        readonly lease?: undefined;
-        readonly keepLease?: undefined;
-      })
+    | (Pick<AllPutOptions, 'ttlMs'> & { readonly lease?: undefined; readonly keepLease?: false | undefined })
     | (Pick<AllPutOptions, 'lease'> & { readonly ttlMs?: undefined; readonly keepLease?: false | undefined })
     | (Pick<AllPutOptions, 'keepLease'> & { readonly ttlMs?: undefined; readonly lease?: 0n | undefined })
   );

@@ -83,6 +83,7 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await using watch = store.watch({ prefix: 'a/', deadlineMs: 500 });
   show(watch.nextRevision, settings.follow({ deadlineMs: 500 }), await store.kv.increment('hits', { ttlMs: 500 }));
   await store.kv.put('a', 'b', { lease: lease.id, keepLease: false });
+  await store.kv.put('a', 'b', { ttlMs: 1000, keepLease: false });
 
   const either: Store = testStore();
   await either.close();
