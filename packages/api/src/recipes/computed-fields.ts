@@ -73,7 +73,7 @@ export async function decryptedAmong(
   );
 }
 
-/** Returns the times whose offer the schema returns, although it has copied its input. Two runs may get the same time. */
+/** Returns the times whose offer the schema returns. Another run proves nothing, because it may get the same time. */
 export async function offeredTimesAmong(run: RunSchema, { fields, base, checked }: Suspects): Promise<AddedField[]> {
   const times = fields.filter(({ value }) => !isContainer(value) && hasTime(value));
   if (times.length === 0) return [];

@@ -1,8 +1,8 @@
 /**
  * Stores a schema's defaults, because a default such as a random id would otherwise differ at each read.
  *
- * A schema's output also has the fields that its transforms compute. A default is a field that the schema asks its input
- * for, and does not compute from that input.
+ * A schema's output also has the fields that its transforms compute. A default is a field that the schema asks its
+ * input for, and does not compute from that input.
  */
 import { isPlain } from '../common/copy.js';
 import {
@@ -100,8 +100,9 @@ export class Defaults {
     const rest = (): AddedField[] => fields.filter((field) => !defaults.has(field));
 
     const texts = [...spy.asked].filter((field) => hasText(field.value));
-    for (const named of byName(texts))
+    for (const named of byName(texts)) {
       for (const field of await decodedAmong(run, among(named))) defaults.delete(field);
+    }
     const asked = [...spy.asked].filter((field) => defaults.has(field));
     for (const field of await decryptedAmong(run, among(asked))) defaults.delete(field);
 
@@ -121,7 +122,7 @@ export class Defaults {
     return [...defaults, ...pruned];
   }
 
-  /** A random choice looks computed whenever it repeats its value. Returns the fields that vary, and learns their values. */
+  /** A random choice looks computed if it repeats its value. Returns the fields that vary, and learns their values. */
   async #drawsOf({ fields, base, checked }: Suspects): Promise<ReadonlySet<AddedField>> {
     const varying = new Set<AddedField>();
     for (let draw = 0; draw < DRAWS; draw++) {

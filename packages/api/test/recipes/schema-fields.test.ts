@@ -8,6 +8,7 @@ import { z } from 'zod';
 
 const n = z.number();
 const random = z.string().default(() => randomUUID());
+const shallowCopy = (given: unknown): object => ({ ...(given as object) });
 
 async function updated<Output>(
   schema: Schema<unknown, Output>,
@@ -72,7 +73,7 @@ test('an old field that a schema migrates does not undo an update', async () => 
 
 test('a write stores nested defaults, and those of a schema that copies its input', async () => {
   const payment = z.object({ key: random, at: z.coerce.date().default(() => new Date()) });
-  const copies = [(given: unknown) => ({ ...(given as object) }), structuredClone<unknown>];
+  const copies = [shallowCopy, structuredClone<unknown>];
   for (const schema of [
     payment,
     payment.strict(),
@@ -214,12 +215,11 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
     expiresAt: n.default(() => Date.now() + 86_400_000),
     meta: z.object({ key: z.string() }).default(() => ({ key: randomUUID() })),
   });
-  const copy = (given: unknown): object => ({ ...(given as object) });
   const schemas = [
     record.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) })),
     record.transform(async (old) => ({ ...old, plain: old.plain ?? (await decrypt(old.box)) })),
     record.transform((old) => ({ ...old, plain: decrypt(old.box) })),
-    z.preprocess(copy, record).transform((old) => ({ ...old, plain: decrypt(old.box) })),
+    z.preprocess(shallowCopy, record).transform((old) => ({ ...old, plain: decrypt(old.box) })),
   ];
   const token = { token: 'pw', expiresAt: Date.now() + 60_000 };
   for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z']) {
@@ -260,11 +260,8 @@ test('a write stores constant defaults beside a hash, and an async schema its ti
 });
 
 test('a default object is stored whole if the schema catches, clamps or passes on its fields', async () => {
-  const make = (): { id: string; theme: 'light'; volume: number } => ({
-    id: randomUUID(),
-    theme: 'light',
-    volume: 100,
-  });
+  const constants = { theme: 'light' as const, volume: 100 };
+  const make = (): typeof constants & { id: string } => ({ id: randomUUID(), ...constants });
   const settings = z.object({ id: z.string(), theme: z.enum(['light']), volume: n.transform((v) => Math.min(v, 100)) });
   for (const p of [settings.catch(make), settings.default(make), z.any().default(make)]) {
     const result = (await stored(z.object({ p }), {})) as { p: object };
@@ -308,7 +305,7 @@ test('a schema never gets a changed URL, word, id, path or date of the value', a
 test('a write stores a time, also behind a copy of the input or beside an id that the schema checks', async (t) => {
   t.mock.timers.enable({ apis: ['Date'], now: 1_800_000_000_000 });
   const times = z.object({ id: z.uuid(), at: z.coerce.date().default(() => new Date()), ms: n.default(Date.now) });
-  const copying = z.preprocess((given) => ({ ...(given as object) }), times);
+  const copying = z.preprocess(shallowCopy, times);
   for (const schema of [copying, times.catch({ id: '', at: new Date(0), ms: 0 })]) {
     const id = randomUUID();
     assert.deepEqual(await stored(schema, { id }), { id, at: new Date().toISOString(), ms: Date.now() });
@@ -321,7 +318,7 @@ test('a write stores a coin flip of a schema that catches its errors, or drops a
     .string()
     .regex(/^[ab]$/)
     .default(() => (++flips % 7 === 0 ? 'a' : 'b'));
-  const dropping = z.object({ flip, old: n }).transform(({ old: _, ...rest }) => rest);
+  const dropping = z.object({ flip, old: n }).transform((old) => ({ flip: old.flip }));
   for (const schema of [z.object({ flip }).catch({ flip: 'b' }), dropping]) {
     for (let write = 0; write < 8; write++) assert.ok('flip' in ((await stored(schema, { old: 1 })) as object));
   }
