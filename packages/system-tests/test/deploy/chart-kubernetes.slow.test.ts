@@ -3,7 +3,7 @@
  * does that.
  */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
@@ -179,9 +179,11 @@ function upgrades(): void {
       const space = await open(t);
       const chart = path.join(folder, `open-${version}`);
       unpack('chart', version, chart);
-      await space.install('persistence.enabled=false', chart);
+      // A chart that knows trustedNetwork installs no open release without it, so the upgrade takes the value away.
+      const isKnown = readFileSync(path.join(chart, 'values.yaml'), 'utf8').includes('trustedNetwork:');
+      await space.install(`persistence.enabled=false${isKnown ? ',trustedNetwork=true' : ''}`, chart);
       await space.settle();
-      await assert.rejects(space.upgrade(''), /Set trustedNetwork=true to upgrade it as it is/);
+      await assert.rejects(space.upgrade(isKnown ? 'trustedNetwork=false' : ''), /Set trustedNetwork=true to upgrade it as it is/);
       await space.upgrade('trustedNetwork=true');
       await space.settle();
     });
