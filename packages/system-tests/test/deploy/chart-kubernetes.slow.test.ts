@@ -183,7 +183,10 @@ function upgrades(): void {
       const isKnown = readFileSync(path.join(chart, 'values.yaml'), 'utf8').includes('trustedNetwork:');
       await space.install(`persistence.enabled=false${isKnown ? ',trustedNetwork=true' : ''}`, chart);
       await space.settle();
-      await assert.rejects(space.upgrade(isKnown ? 'trustedNetwork=false' : ''), /Set trustedNetwork=true to upgrade it as it is/);
+      await assert.rejects(
+        space.upgrade(isKnown ? 'trustedNetwork=false' : ''),
+        /Set trustedNetwork=true to upgrade it as it is/,
+      );
       await space.upgrade('trustedNetwork=true');
       await space.settle();
     });
