@@ -82,8 +82,8 @@ export function nameOf({ path }: AddedField): string {
 }
 
 /** Fields with one name share a run, because a run for each item of a long array would take quadratic time. */
-export function byName<Field extends AddedField>(fields: readonly Field[]): Field[][] {
-  const groups = new Map<string, Field[]>();
+export function byName(fields: readonly AddedField[]): AddedField[][] {
+  const groups = new Map<string, AddedField[]>();
   for (const field of fields) {
     const group = groups.get(nameOf(field));
     if (group === undefined) groups.set(nameOf(field), [field]);

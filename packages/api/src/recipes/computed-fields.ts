@@ -2,6 +2,7 @@
  * Tells defaults from the fields that a transform computes, which may be decrypted secrets. A schema asks its input for
  * both kinds if it accepts the computed field as input too.
  */
+import { copyOfJson } from '../common/json.js';
 import {
   type AddedField,
   type Checked,
@@ -28,8 +29,8 @@ export interface Suspects {
   readonly base: unknown;
   readonly checked: Checked;
   /**
-   * An async schema gets no changed text. It may call a service with that text, and if it then throws, Zod causes an
-   * unhandled rejection.
+   * An async schema gets no changed text, apart from a new id or a time. It may call a service with that text, and if
+   * it then throws, Zod causes an unhandled rejection.
    */
   readonly isAsync: boolean;
 }
@@ -39,12 +40,12 @@ export async function decodedAmong(
   run: RunSchema,
   { fields: texts, base, checked, isAsync }: Suspects,
 ): Promise<AddedField[]> {
-  const offered = isAsync ? REFUSED : await run(withOffers(withFields(base, []), texts.map(offerFor)));
+  const offered = isAsync ? REFUSED : await run(withOffers(copyOfJson(base), texts.map(offerFor)));
   const decoded = texts.filter((field) => !differsAt(field, checked.output, offered));
   if (texts.every((field) => lostNames(field, checked).length === 0)) return decoded;
 
   // A field that the schema strips is lost too, but unread.
-  const reader = new InputSpy(withFields(base, []), texts, false);
+  const reader = new InputSpy(copyOfJson(base), texts, false);
   const plain = await run(reader.input);
   const isDropping = (field: AddedField): boolean => lostNames(field, checked).some((lost) => reader.read.has(lost));
   return [...decoded, ...texts.filter((field) => isDropping(field) && !differsAt(field, checked.output, plain))];
@@ -67,7 +68,7 @@ export async function decryptedAmong(
   if (changes.length === 0) return [];
 
   const changed = isAsync ? REFUSED : await run(withFields(base, changes));
-  const again = await run(withFields(base, []));
+  const again = await run(copyOfJson(base));
   return doubtful.filter(
     (field) => differsAt(field, checked.output, changed) && !differsAt(field, checked.output, again),
   );

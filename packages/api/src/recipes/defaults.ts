@@ -5,6 +5,7 @@
  * input for, and does not compute from that input.
  */
 import { isPlain } from '../common/copy.js';
+import { copyOfJson } from '../common/json.js';
 import {
   type AddedField,
   addFields,
@@ -83,11 +84,11 @@ export class Defaults {
 
   async #defaultsAmong(fields: readonly AddedField[], base: unknown, checked: Checked): Promise<readonly AddedField[]> {
     const run = this.#run;
-    const spy = new InputSpy(withFields(base, []), fields, true);
+    const spy = new InputSpy(copyOfJson(base), fields, true);
     const running = run(spy.input);
     const isAsync = running instanceof Promise;
     const spied = await running;
-    const again = spied === REFUSED ? await run(withFields(base, [])) : spied;
+    const again = spied === REFUSED ? await run(copyOfJson(base)) : spied;
 
     // A schema that copies its input first asks for nothing, so a field that varies counts too.
     const varies = (field: AddedField): boolean => again !== REFUSED && differsAt(field, checked.output, again);
@@ -126,7 +127,7 @@ export class Defaults {
   async #drawsOf({ fields, base, checked }: Suspects): Promise<ReadonlySet<AddedField>> {
     const varying = new Set<AddedField>();
     for (let draw = 0; draw < DRAWS; draw++) {
-      const output = await this.#run(withFields(base, []));
+      const output = await this.#run(copyOfJson(base));
       if (output === REFUSED) break;
       for (const field of fields.filter((one) => differsAt(one, checked.output, output))) {
         varying.add(field);
@@ -140,7 +141,7 @@ export class Defaults {
   async #rememberIds(proven: readonly AddedField[], { input, output }: Checked): Promise<void> {
     const ids = proven.filter((field) => isId(field) && !this.#ids.has(nameOf(field)));
     if (ids.length === 0) return;
-    const again = await this.#run(withFields(input, []));
+    const again = await this.#run(copyOfJson(input));
     for (const id of ids) if (hasTime(id.value) || differsAt(id, output, again)) addName(this.#ids, id);
   }
 
