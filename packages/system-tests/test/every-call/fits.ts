@@ -20,6 +20,8 @@ export function fits(surface: Surface, shape: Shape, value: unknown, depth = 0):
       return isSimple(shape.name, value) ? 'yes' : 'no';
     case 'literal':
       return value === shape.value ? 'yes' : 'no';
+    case 'bigint-literal':
+      return value === BigInt(shape.digits) ? 'yes' : 'no';
     case 'union':
       return best(shape.of.map((one) => within(one, value)));
     case 'list':

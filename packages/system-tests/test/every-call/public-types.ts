@@ -12,6 +12,8 @@ export type Shape =
   | { readonly kind: 'any' }
   | { readonly kind: 'simple'; readonly name: SimpleName }
   | { readonly kind: 'literal'; readonly value: string | number | boolean }
+  /** A literal such as `0n`. Its value is text, because shapes travel as JSON. */
+  | { readonly kind: 'bigint-literal'; readonly digits: string }
   | { readonly kind: 'union'; readonly of: readonly Shape[] }
   | { readonly kind: 'list'; readonly of: Shape }
   /** A type of the language or of Node.js, such as Uint8Array or Promise. */
@@ -118,7 +120,10 @@ class Reader {
 
   #shapeOf(type: Type | undefined): Shape {
     if (type === undefined || (type.flags & TypeFlags.AnyOrUnknown) !== 0) return ANY;
-    if (type.isLiteralType() && typeof type.value !== 'bigint') return { kind: 'literal', value: type.value };
+    if (type.isLiteralType()) {
+      const { value } = type;
+      return typeof value === 'bigint' ? { kind: 'bigint-literal', digits: String(value) } : { kind: 'literal', value };
+    }
     const simple = SIMPLE.find(([flag]) => (type.flags & flag) !== 0);
     if (simple !== undefined) return { kind: 'simple', name: simple[1] };
     // Limit the depth, because some types expand forever.
