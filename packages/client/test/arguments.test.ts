@@ -234,6 +234,10 @@ describe('arguments', () => {
         () => put?.call(kv, 'a', 'b', { lease: 5n, ttlMs: 5 }),
         /^a put accepts ttlMs or a lease, not both$/,
       );
+      await refused(
+        () => put?.call(kv, 'a', 'b', { lease: 5n, keepLease: true }),
+        /^a put accepts lease or keepLease, not both$/,
+      );
     }
     await refused(() => kv['put']?.('a', 'b', { ttl: 5n }), /^put has no option 'ttl'; allowed: deadlineMs, signal/);
     await refused(() => kv['get']?.('a', { consistency: 'serialisable' }), /did you mean serializable\?$/);

@@ -254,8 +254,8 @@ export function putOf(
   settings: PutSettings,
 ): { readonly requestPut: MessageInit<PutRequest> } {
   const { lease, keepLease, previous, ttlMs } = settings;
-  if (ttlMs === undefined) return { requestPut: { key: name, value, lease, ignoreLease: keepLease, prevKv: previous } };
   checkLifetime(settings);
+  if (ttlMs === undefined) return { requestPut: { key: name, value, lease, ignoreLease: keepLease, prevKv: previous } };
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REJECTED_BY_ETCD } };
 }
 
@@ -280,6 +280,7 @@ export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
   if (ttlMs !== undefined && (lease !== undefined || keepLease === true)) {
     throw invalid('a put accepts ttlMs or a lease, not both');
   }
+  if (keepLease === true && (lease ?? 0n) !== 0n) throw invalid('a put accepts lease or keepLease, not both');
 }
 
 /**
