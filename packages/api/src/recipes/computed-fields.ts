@@ -5,6 +5,7 @@
 import { copyOfJson } from '../common/json.js';
 import {
   type AddedField,
+  byName,
   type Checked,
   differsAt,
   holderOf,
@@ -53,30 +54,38 @@ export async function decodedAmong(
 
 /**
  * Returns the fields that change with the input's ciphertext. If the schema refuses a changed ciphertext, that may be
- * any field which is neither random nor a time.
+ * any field which is not random. A time then counts only if the schema accepts it in place of the ciphertext.
  */
 export async function decryptedAmong(
   run: RunSchema,
   { fields, base, checked, isAsync }: Suspects,
 ): Promise<AddedField[]> {
-  // A secret object may have a time too, but hardly the present one.
-  const doubtful = fields.filter(
-    ({ value }) => leavesOf(value).length > 0 && !hasTime(value, isContainer(value) ? MOMENT_MS : DECADE_MS),
-  );
+  const doubtful = fields.filter(({ value }) => leavesOf(value).length > 0 && !hasPresentTime(value));
   if (doubtful.length === 0) return [];
   const changes = ciphertextsOf(checked.input).map(({ path, value }) => ({ path, value: garbled(value) }));
   if (changes.length === 0) return [];
 
-  const changed = isAsync ? REFUSED : await run(withFields(base, changes));
+  const runChanged = (given: readonly AddedField[]): unknown =>
+    isAsync ? REFUSED : run(withFields(base, [...changes, ...given]));
+  const changed = await runChanged([]);
+  const suspects = doubtful.filter((field) => differsAt(field, checked.output, changed));
+
+  const times = new Set(suspects.filter(({ value }) => isTime(value)));
+  const complete = times.size > 0 ? await runChanged(fields) : REFUSED;
+  for (const named of byName([...times].filter((time) => !differsAt(time, checked.output, complete)))) {
+    const left = new Set(named);
+    const lacking = await runChanged(fields.filter((field) => !left.has(field)));
+    for (const time of named) if (differsAt(time, checked.output, lacking)) times.delete(time);
+  }
+
+  // This run comes last, so that it shows a time which has advanced during any other run.
   const again = await run(copyOfJson(base));
-  return doubtful.filter(
-    (field) => differsAt(field, checked.output, changed) && !differsAt(field, checked.output, again),
-  );
+  return suspects.filter((field) => !times.has(field) && !differsAt(field, checked.output, again));
 }
 
 /** Returns the times whose offer the schema returns. Another run proves nothing, because it may get the same time. */
 export async function offeredTimesAmong(run: RunSchema, { fields, base, checked }: Suspects): Promise<AddedField[]> {
-  const times = fields.filter(({ value }) => !isContainer(value) && hasTime(value));
+  const times = fields.filter(({ value }) => !isContainer(value) && isTime(value));
   if (times.length === 0) return [];
   const offers = times.map(offerFor);
   const output = await run(withFields(base, offers));
@@ -118,17 +127,22 @@ function ciphertextsOf(input: unknown): AddedField[] {
   );
 }
 
-/** Whether the value has a time near the present: in seconds or milliseconds, or as an ISO date. */
-export function hasTime(value: unknown, withinMs: number = DECADE_MS): boolean {
-  const isNear = (ms: number): boolean => Math.abs(ms - Date.now()) < withinMs;
+/** A token or a phone number may have the digits of a time, so a text counts only if it has the present time. */
+export function isTime(value: unknown): boolean {
+  return hasText(value) ? hasPresentTime(value) : isNear(value, DECADE_MS);
+}
+
+function hasPresentTime(value: unknown): boolean {
   return leavesOf(value).some((leaf) => {
-    const number = Number(/(?<![a-z\d])\d{10,13}(?![a-z\d])/i.exec(String(leaf.value)));
-    return (
-      isNear(number) ||
-      isNear(number * 1000) ||
-      (!hasText(leaf.value) && typeof leaf.value === 'string' && isNear(Date.parse(leaf.value)))
-    );
+    const digits = /(?<![a-z\d])\d{10,13}(?![a-z\d])/i.exec(String(leaf.value));
+    return isNear(digits === null ? leaf.value : Number(digits[0]), MOMENT_MS);
   });
+}
+
+/** Whether the value is a time near the present: in seconds or milliseconds, or as an ISO date. */
+function isNear(value: unknown, withinMs: number): boolean {
+  if (typeof value === 'string') return !hasText(value) && Math.abs(Date.parse(value) - Date.now()) < withinMs;
+  return typeof value === 'number' && [value, value * 1000].some((ms) => Math.abs(ms - Date.now()) < withinMs);
 }
 
 /** Returns the strings and numbers of parsed JSON. */

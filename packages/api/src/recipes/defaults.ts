@@ -24,7 +24,7 @@ import {
   decodedAmong,
   decryptedAmong,
   hasText,
-  hasTime,
+  isTime,
   lostNames,
   offeredTimesAmong,
   type Suspects,
@@ -104,11 +104,12 @@ export class Defaults {
     for (const named of byName(texts)) {
       for (const field of await decodedAmong(run, among(named))) defaults.delete(field);
     }
-    const asked = [...spy.asked].filter((field) => defaults.has(field));
-    for (const field of await decryptedAmong(run, among(asked))) defaults.delete(field);
+    const unasked = spy.hasListed ? rest().filter((field) => !spy.asked.has(field)) : [];
+    const times = unasked.length > 0 ? await offeredTimesAmong(run, among(unasked)) : [];
+    for (const field of times) defaults.add(field);
+    const accepted = [...spy.asked, ...times].filter((field) => defaults.has(field));
+    for (const field of await decryptedAmong(run, among(accepted))) defaults.delete(field);
 
-    const times = spy.hasListed ? rest().filter((field) => !spy.asked.has(field)) : [];
-    if (times.length > 0) for (const field of await offeredTimesAmong(run, among(times))) defaults.add(field);
     const choices = rest().filter(
       (field) => isChoice(field) && (spy.hasListed || spy.asked.has(field)) && !this.#drawn.has(nameOf(field)),
     );
@@ -142,7 +143,7 @@ export class Defaults {
     const ids = proven.filter((field) => isId(field) && !this.#ids.has(nameOf(field)));
     if (ids.length === 0) return;
     const again = await this.#run(copyOfJson(input));
-    for (const id of ids) if (hasTime(id.value) || differsAt(id, output, again)) addName(this.#ids, id);
+    for (const id of ids) if (isTime(id.value) || differsAt(id, output, again)) addName(this.#ids, id);
   }
 
   #isKnown(field: AddedField): boolean {

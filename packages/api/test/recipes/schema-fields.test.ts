@@ -215,21 +215,32 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
     expiresAt: n.default(() => Date.now() + 86_400_000),
     meta: z.object({ key: z.string() }).default(() => ({ key: randomUUID() })),
   });
+  const fallbacks = [record, z.preprocess(shallowCopy, record)].map((first) =>
+    first.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) })),
+  );
   const schemas = [
-    record.transform((old) => ({ ...old, plain: old.plain ?? decrypt(old.box) })),
     record.transform(async (old) => ({ ...old, plain: old.plain ?? (await decrypt(old.box)) })),
     record.transform((old) => ({ ...old, plain: decrypt(old.box) })),
     z.preprocess(shallowCopy, record).transform((old) => ({ ...old, plain: decrypt(old.box) })),
+    ...fallbacks,
   ];
-  const token = { token: 'pw', expiresAt: Date.now() + 60_000 };
-  for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z']) {
+  const check = async (secret: unknown, schema: Schema<unknown, unknown>): Promise<void> => {
     const cipher = createCipheriv('aes-256-gcm', key, iv);
     const data = cipher.update(JSON.stringify(secret), 'utf8', 'hex') + cipher.final('hex');
     const box = `v1:${data}:${cipher.getAuthTag().toString('hex')}`;
-    for (const schema of schemas) {
-      const names = Object.keys((await stored(schema, { id: randomUUID(), box })) as object);
-      assert.deepEqual(names.toSorted(), ['box', 'expiresAt', 'id', 'meta']);
-    }
+    const names = Object.keys((await stored(schema, { id: randomUUID(), box })) as object);
+    assert.deepEqual([secret, names.toSorted()], [secret, ['box', 'expiresAt', 'id', 'meta']]);
+  };
+
+  const lastYear = new Date(Date.now() - 365 * 86_400_000);
+  const seconds = Math.floor(lastYear.getTime() / 1000);
+  const token = { token: 'pw', expiresAt: Date.now() + 60_000 };
+  const withDigits = [`xoxb-${lastYear.getTime()}-AbCd`, `${seconds}:AbCd`, `call ${seconds}`, String(seconds)];
+  for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z', ...withDigits]) {
+    for (const schema of schemas) await check(secret, schema);
+  }
+  for (const secret of [seconds, lastYear.toISOString(), lastYear.toISOString().slice(0, 10)]) {
+    for (const schema of fallbacks) await check(secret, schema);
   }
 });
 
@@ -309,6 +320,20 @@ test('a write stores a time, also behind a copy of the input or beside an id tha
   for (const schema of [copying, times.catch({ id: '', at: new Date(0), ms: 0 })]) {
     const id = randomUUID();
     assert.deepEqual(await stored(schema, { id }), { id, at: new Date().toISOString(), ms: Date.now() });
+  }
+});
+
+test('a write stores a later time beside a signature that the schema checks', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: 1_800_000_000_000 });
+  const signature = '3f786850e387550fdab836ed7e6dc881de23001b';
+  const later = { ends: Date.now() + 86_400_000, day: '2027-02-15' };
+  const signed = z.object({
+    signature: z.literal(signature),
+    ends: n.default(later.ends),
+    day: z.iso.date().default(later.day),
+  });
+  for (const schema of [signed, signed.catch({ signature, ends: 0, day: '' }), signed.refine(async () => true)]) {
+    assert.deepEqual(await stored(schema, { signature }), { signature, ...later });
   }
 });
 
