@@ -60,7 +60,7 @@ export async function decryptedAmong(
   run: RunSchema,
   { fields, base, checked, isAsync }: Suspects,
 ): Promise<AddedField[]> {
-  const doubtful = fields.filter(({ value }) => leavesOf(value).length > 0 && !hasPresentTime(value));
+  const doubtful = fields.filter(({ value }) => leavesOf(value).length > 0);
   if (doubtful.length === 0) return [];
   const changes = ciphertextsOf(checked.input).map(({ path, value }) => ({ path, value: garbled(value) }));
   if (changes.length === 0) return [];
@@ -75,7 +75,11 @@ export async function decryptedAmong(
   for (const named of byName([...times].filter((time) => !differsAt(time, checked.output, complete)))) {
     const left = new Set(named);
     const lacking = await runChanged(fields.filter((field) => !left.has(field)));
-    for (const time of named) if (differsAt(time, checked.output, lacking)) times.delete(time);
+    for (const time of named) {
+      // A default with jitter differs too, but is still a time.
+      const isJitter = isNear(valueAt(lacking, time.path), DECADE_MS);
+      if (differsAt(time, checked.output, lacking) && !isJitter) times.delete(time);
+    }
   }
 
   // This run comes last, so that it shows a time which has advanced during any other run.
@@ -127,12 +131,9 @@ function ciphertextsOf(input: unknown): AddedField[] {
   );
 }
 
-/** A token or a phone number may have the digits of a time, so a text counts only if it has the present time. */
+/** A token or a phone number may have the digits of a time, so a text or an object counts only with the present time. */
 export function isTime(value: unknown): boolean {
-  return hasText(value) ? hasPresentTime(value) : isNear(value, DECADE_MS);
-}
-
-function hasPresentTime(value: unknown): boolean {
+  if (isNear(value, DECADE_MS)) return true;
   return leavesOf(value).some((leaf) => {
     const digits = /(?<![a-z\d])\d{10,13}(?![a-z\d])/i.exec(String(leaf.value));
     return isNear(digits === null ? leaf.value : Number(digits[0]), MOMENT_MS);

@@ -201,7 +201,8 @@ test('a write stores no decoded secret, even if the schema would accept it as in
   }
 });
 
-test('a write stores no decrypted secret of any type, and the defaults beside it', async () => {
+test('a write stores no decrypted secret of any type, and the defaults beside it', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: 1_800_000_000_000 });
   const [key, iv] = [Buffer.alloc(32, 1), Buffer.alloc(12, 2)];
   const decrypt = (box: string): unknown => {
     const [, data = '', tag = ''] = box.split(':');
@@ -239,7 +240,8 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
   for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z', ...withDigits]) {
     for (const schema of schemas) await check(secret, schema);
   }
-  for (const secret of [seconds, lastYear.toISOString(), lastYear.toISOString().slice(0, 10)]) {
+  const fresh = [`token-${Date.now()}-AbCd`, { token: 'pw', issuedAt: Date.now() }];
+  for (const secret of [seconds, lastYear.toISOString(), lastYear.toISOString().slice(0, 10), ...fresh]) {
     for (const schema of fallbacks) await check(secret, schema);
   }
 });
@@ -334,6 +336,15 @@ test('a write stores a later time beside a signature that the schema checks', as
   });
   for (const schema of [signed, signed.catch({ signature, ends: 0, day: '' }), signed.refine(async () => true)]) {
     assert.deepEqual(await stored(schema, { signature }), { signature, ...later });
+  }
+});
+
+test('a write stores an expiry with jitter beside a hash', async () => {
+  const [hash, ends] = ['3f786850e387550fdab836ed7e6dc881de23001b', Date.now() + 86_400_000];
+  for (let period = 2; period < 9; period++) {
+    let draws = 0;
+    const schema = z.object({ hash: z.string(), ends: n.default(() => ends + (draws++ % period === 0 ? 0 : 1)) });
+    assert.deepEqual(await stored(schema, { hash }), { hash, ends });
   }
 });
 
