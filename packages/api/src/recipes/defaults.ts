@@ -47,8 +47,8 @@ export class Defaults {
   readonly #known = new Map<string, Set<unknown>>();
   /** The names whose default has been a random id or a time. A secret looks like an id, but is the same in each run. */
   readonly #ids = new Set<string>();
-  /** The names that have had their draws. */
-  readonly #drawn = new Set<string>();
+  /** The draws of each name. Concurrent writes share them, because each run of an async schema may call a service. */
+  readonly #draws = new Map<string, Promise<ReadonlySet<AddedField>>>();
 
   constructor(run: RunSchema) {
     this.#run = run;
@@ -110,11 +110,15 @@ export class Defaults {
     const accepted = [...spy.asked, ...times].filter((field) => defaults.has(field));
     for (const field of await decryptedAmong(run, among(accepted))) defaults.delete(field);
 
-    const choices = rest().filter(
-      (field) => isChoice(field) && (spy.hasListed || spy.asked.has(field)) && !this.#drawn.has(nameOf(field)),
-    );
-    if (choices.length > 0 && !isAsync) {
-      for (const field of await this.#drawsOf(among(choices))) defaults.add(field);
+    const choices = rest().filter((field) => isChoice(field) && (spy.asked.has(field) || (spy.hasListed && !isAsync)));
+    const undrawn = choices.filter((field) => !this.#draws.has(nameOf(field)));
+    if (undrawn.length > 0) {
+      if (this.#draws.size >= KNOWN_MAX) this.#draws.clear();
+      const draws = this.#drawsOf(among(undrawn));
+      for (const field of undrawn) this.#draws.set(nameOf(field), draws);
+    }
+    for (const field of choices) {
+      if ((await this.#draws.get(nameOf(field)))?.has(field) || this.#isKnown(field)) defaults.add(field);
     }
 
     const objects = [...defaults].filter(({ value }) => isContainer(value) && hasText(value));
@@ -132,10 +136,10 @@ export class Defaults {
       if (output === REFUSED) break;
       for (const field of fields.filter((one) => differsAt(one, checked.output, output))) {
         varying.add(field);
+        this.#remember(field);
         this.#remember({ path: field.path, value: valueAt(output, field.path) });
       }
     }
-    for (const field of fields) addName(this.#drawn, field);
     return varying;
   }
 
@@ -143,7 +147,8 @@ export class Defaults {
     const ids = proven.filter((field) => isId(field) && !this.#ids.has(nameOf(field)));
     if (ids.length === 0) return;
     const again = await this.#run(copyOfJson(input));
-    for (const id of ids) if (isTime(id.value) || differsAt(id, output, again)) addName(this.#ids, id);
+    if (this.#ids.size >= KNOWN_MAX) this.#ids.clear();
+    for (const id of ids) if (isTime(id.value) || differsAt(id, output, again)) this.#ids.add(nameOf(id));
   }
 
   #isKnown(field: AddedField): boolean {
@@ -156,11 +161,6 @@ export class Defaults {
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(nameOf(field), values.add(identityOf(field)));
   }
-}
-
-function addName(names: Set<string>, field: AddedField): void {
-  if (names.size >= KNOWN_MAX) names.clear();
-  names.add(nameOf(field));
 }
 
 function isChoice({ value }: AddedField): boolean {

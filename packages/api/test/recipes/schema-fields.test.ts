@@ -348,6 +348,16 @@ test('a write stores an expiry with jitter beside a hash', async () => {
   }
 });
 
+test('concurrent writes store the coin flips of an async schema beside a hash, and share its draws', async () => {
+  let runs = 0;
+  const hash = '3f786850e387550fdab836ed7e6dc881de23001b';
+  const flip = z.enum(['a', 'b']).default(() => (++runs % 23 === 0 ? 'a' : 'b'));
+  const schema = z.object({ hash: z.string(), flip }).refine(async () => true);
+  const results = await Promise.all(Array.from({ length: 20 }, () => stored(schema, { hash })));
+  for (const result of results) assert.ok('flip' in (result as object));
+  assert.ok(runs < 200, `${runs} runs`);
+});
+
 test('a write stores a coin flip of a schema that catches its errors, or drops a field', async () => {
   let flips = 0;
   const flip = z
