@@ -11,7 +11,7 @@ export { FileDisk } from './disk/file-disk.js';
 export { waitWhileGrowing } from './disk/growth.js';
 export { DiskHangDetector } from './disk/hang-detector.js';
 export { isLockFile, listLockFiles } from './disk/lock-file.js';
-export { makeFolder, refuseTilde } from './disk/make-directory.js';
+export { makeFolder, refuseAmbiguousPath } from './disk/make-directory.js';
 export { datasyncHandle, syncHandle } from './disk/sync-handle.js';
 export { toDiskError } from './disk/to-disk-error.js';
 export { nodeLoop } from './system/event-loop.js';

@@ -5,8 +5,8 @@
  * - It can hang if the parent exists but the directory cannot be made there, as in /proc.
  * - It reports a read-only file system as a missing file.
  */
-import { mkdir, open, readdir, stat } from 'node:fs/promises';
-import { dirname, relative, sep } from 'node:path';
+import { mkdir, open, readdir, realpath, stat } from 'node:fs/promises';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 import { syncHandle } from './sync-handle.js';
 
@@ -15,15 +15,40 @@ import { syncHandle } from './sync-handle.js';
  * and the cause.
  */
 export async function makeFolder(directory: string, base?: string): Promise<void> {
-  if (base === undefined) await refuseTilde(directory);
+  if (base === undefined) await refuseAmbiguousPath(directory);
   const missing = await missingDirectories(directory, async (path) => path === base || (await isDirectory(path)));
   for (const one of missing) await makeOne(one);
   // Sync even if the directory already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, directory])) await syncParent(one);
 }
 
+/** Refuses a path of a data directory that a later start might read differently, and so find no data. */
+export async function refuseAmbiguousPath(dir: string): Promise<void> {
+  await refuseTilde(dir);
+  await refuseParentOfLink(dir);
+}
+
+/**
+ * The system takes `link/..` for the parent of the link's target, and path.join() for the directory that contains the
+ * link. realpathSync() does either, depending on the release of Node.js.
+ */
+async function refuseParentOfLink(dir: string): Promise<void> {
+  const names = dir.split(sep);
+  const end = names.lastIndexOf('..') + 1;
+  if (end === 0) return;
+
+  const parent = names.slice(0, end).join(sep);
+  const realOf = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined);
+  const followed = await realOf(parent);
+  if (followed === undefined || followed === (await realOf(resolve(parent)))) return;
+  throw new Error(
+    `${dir} has .. after a symbolic link, so it may mean ${resolve(dir)} or ${join(followed, ...names.slice(end))}: ` +
+      'give one of these paths, and choose the one that has your data',
+  );
+}
+
 /** Refuses a new data directory in `./~`, where a start from another working directory would not find the data. */
-export async function refuseTilde(dir: string): Promise<void> {
+async function refuseTilde(dir: string): Promise<void> {
   // relative() throws if the working directory is gone, which must not affect other paths.
   const given = dir.includes('~') ? relative('.', dir) : '';
   if (given.split(sep)[0] !== '~' || (await readdir(dir).catch(() => [])).length > 0) return;
@@ -37,7 +62,7 @@ export async function missingDirectories(
   parentOf: (path: string) => string = dirname,
 ): Promise<readonly string[]> {
   const missing: string[] = [];
-  // Do not normalize the path: collapsing `..` after a symbolic link would change the target.
+  // The path stays as it is, because the system can follow `missing/..` only once `missing` exists.
   for (let at = directory; !(await isPresent(at)); at = parentOf(at)) {
     if (parentOf(at) === at) throw new Error(`cannot create ${directory}: ${at} does not exist`);
     missing.push(at);

@@ -30,6 +30,7 @@ import {
 } from '../../src/index.js';
 
 const OVERWRITE = { overwrite: true };
+const AFTER_LINK = /has \.\. after a symbolic link, so it may mean .*backups.data or .*backups.releases.data:/;
 const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
 
 interface Setting {
@@ -109,8 +110,15 @@ test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT
   await (await start('backups/data')).close();
   const identity = (): string => readFileSync(path.join(folder, 'data', 'identity.json'), 'utf8');
   const before = identity();
-  await assert.rejects(restore({ source, dir: `${folder}/current/../data`, name: 'a' }), /not empty/);
+  await assert.rejects(restore({ source, dir: `${folder}/current/../data`, name: 'a' }), AFTER_LINK);
+  await assert.rejects(open({ dir: `${folder}/current/../data` }), AFTER_LINK);
   assert.equal(identity(), before);
+  assert.deepEqual(readdirSync(path.join(folder, 'releases')).toSorted(), ['7', 'saved.db']);
+
+  // Both readings of this path name one directory.
+  mkdirSync(path.join(folder, 'releases', '7', 'src'));
+  await (await open({ dir: `${folder}/current/src/../data` })).close();
+  assert.ok(readdirSync(path.join(folder, 'releases', '7', 'data')).includes('identity.json'));
 });
 
 test('a file that cannot be read is not replaced', { skip: process.platform === 'win32' }, async (t) => {

@@ -1,5 +1,5 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
-import { refuseTilde } from '@quorate/io/node';
+import { refuseAmbiguousPath } from '@quorate/io/node';
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import { type Config, settings } from '../config/settings.js';
@@ -51,7 +51,7 @@ export async function openTls(
   const hosts = addresses.flatMap((address) => (address === undefined || isUnspecified(address) ? [] : address.host));
 
   // Self-signed certificates create the data directory before the member does.
-  if (own?.clients || own?.members) await refuseTilde(dir);
+  if (own?.clients || own?.members) await refuseAmbiguousPath(dir);
   const tls = await Opened.open(plan, {
     dir,
     hosts: [...new Set([...hosts, 'localhost'])],

@@ -85,8 +85,8 @@ export class OpenDirectory {
 }
 
 /**
- * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and
- * `.` can be different directories if `link` is a symbolic link.
+ * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, which would hide from
+ * makeFolder() that it follows a symbolic link.
  */
 export function absolutePath(dir: string): string {
   if (isAbsolute(dir)) return dir;

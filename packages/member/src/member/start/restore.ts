@@ -363,7 +363,6 @@ class RestoreTarget {
 
     try {
       // Check again, because another process may have written files just before this process locked the directory.
-      // Check the disk's own root, which differs from `dir` if that path has `..` after a symbolic link.
       requireEmpty(disk.root);
       for (const file of refusedStartFiles(disk.root)) rmSync(join(disk.root, file), { force: true });
     } catch (error) {
