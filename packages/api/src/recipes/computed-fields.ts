@@ -131,7 +131,7 @@ function ciphertextsOf(input: unknown): AddedField[] {
   );
 }
 
-/** A token or a phone number may have the digits of a time, so a text or an object counts only with the present time. */
+/** A token or a phone number may have the digits of a time, so texts and objects count only with the present time. */
 export function isTime(value: unknown): boolean {
   if (isNear(value, DECADE_MS)) return true;
   return leavesOf(value).some((leaf) => {

@@ -38,9 +38,10 @@ async function refuseParentOfLink(dir: string): Promise<void> {
   if (end === 0) return;
 
   const parent = names.slice(0, end).join(sep);
-  const realOf = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined);
-  const followed = await realOf(parent);
-  if (followed === undefined || followed === (await realOf(resolve(parent)))) return;
+  const [followed, shortened] = await Promise.all(
+    [parent, resolve(parent)].map((one) => realpath(one).catch(() => {})),
+  );
+  if (followed === undefined || followed === shortened) return;
   throw new Error(
     `${dir} has .. after a symbolic link, so it may mean ${resolve(dir)} or ${join(followed, ...names.slice(end))}: ` +
       'give one of these paths, and choose the one that has your data',
