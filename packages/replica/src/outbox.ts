@@ -2,7 +2,7 @@
  * Encodes and sends a member's messages.
  *
  * Two kinds of message are delayed briefly, because they usually become redundant:
- * - Under load, an append that carries only a commit index (timing/commit-notices.ts).
+ * - Under load or in a series of writes, an append that carries only a commit index (timing/commit-notices.ts).
  * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it
  *   (timing/spare-heartbeats.ts).
  */
@@ -47,8 +47,9 @@ export class Outbox {
 
     // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration
     // change, which waits until all members have seen the previous one.
-    const { isQuiet } = this.#deps.turns;
-    const mayWait = !isQuiet && committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
+    const commitsWrites = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
+    const { isQuiet, startedMs } = this.#deps.turns;
+    const mayWait = commitsWrites && (!isQuiet || this.notices.continueSeries(startedMs));
     const asksAll = isQuiet && !this.#deps.isEncrypted;
 
     let sent = 0;

@@ -1,8 +1,8 @@
 /**
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
- * Under load, the leader delays a notice briefly, because its next append would carry the commit index anyway. A
- * follower then handles one message per replication round instead of two
+ * Under load, and in a series of lone writes, the leader delays a notice briefly, because its next append would carry
+ * the commit index anyway. A follower then handles one message per replication round instead of two
  * (docs/internals/decisions/commit-notices.md). The delay only affects watchers and serializable reads at the
  * follower. Before the leader responds to a follower's read index request or forwarded request, it sends that
  * follower's pending notice.
@@ -17,6 +17,13 @@
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
+/** Number of lone writes that make a series, and that each notice which has waited in vain takes off its length. */
+const SERIES_WRITES = 64;
+/** Maximum counted length of a series, so that a few notices which wait in vain end it. */
+const SERIES_WRITES_MAX = 3 * SERIES_WRITES;
+/** Longest time between two commits of a series. */
+const SERIES_GAP_MS = 5;
+
 /**
  * The pending message that tells one follower the new commit index. The object is reused, because updating a Map on
  * every write would create garbage (see NumberWindow).
@@ -29,6 +36,8 @@ interface Notice {
 export class CommitNotices {
   readonly #notices = new Map<MemberId, Notice>();
   readonly #send: (message: AppendMessage) => void;
+  #seriesWrites = 0;
+  #committedMs = 0;
 
   constructor(send: (message: AppendMessage) => void) {
     this.#send = send;
@@ -37,6 +46,17 @@ export class CommitNotices {
   get hasWaiting(): boolean {
     for (const { message } of this.#notices.values()) if (message !== undefined) return true;
     return false;
+  }
+
+  /**
+   * Counts the commit of a lone write, and returns whether it belongs to a series. A writer that waits for a watcher at
+   * a follower sends no next write, so its delayed notice ends the series.
+   */
+  continueSeries(nowMs: number): boolean {
+    const isClose = nowMs - this.#committedMs <= SERIES_GAP_MS;
+    this.#committedMs = nowMs;
+    this.#seriesWrites = isClose ? Math.min(this.#seriesWrites + 1, SERIES_WRITES_MAX) : 0;
+    return this.#seriesWrites >= SERIES_WRITES;
   }
 
   /**
@@ -76,10 +96,13 @@ export class CommitNotices {
    * updates are still waiting.
    */
   sendOld(): boolean {
+    let hasWaitedInVain = false;
     for (const [to, notice] of this.#notices) {
+      hasWaitedInVain ||= notice.isOld && notice.message !== undefined;
       if (notice.isOld) this.sendTo(to);
       notice.isOld = true;
     }
+    if (hasWaitedInVain) this.#seriesWrites = Math.max(0, this.#seriesWrites - SERIES_WRITES);
     return this.hasWaiting;
   }
 

@@ -99,3 +99,35 @@ test('the leader holds back a commit notice under load, but not after a lone wri
   cluster.until(() => answers.every(({ result }) => result !== undefined));
   assert.ok(mock.callCount() > 0);
 });
+
+test('the leader holds back the notice of a lone write that continues a series', (t) => {
+  const leader = new VirtualCluster(3).theLeader;
+  for (let count = 0; count < 20; count++) leader.put('warm-up', '');
+  const { mock } = t.mock.method(CommitNotices.prototype, 'postpone');
+  // The virtual network is too slow for a series.
+  t.mock.method(CommitNotices.prototype, 'continueSeries', () => true);
+  leader.put('a', '1');
+  assert.ok(mock.callCount() > 0);
+});
+
+test('a series begins after 64 close writes, outlasts one notice that waits in vain, and ends at a pause', () => {
+  const { notices } = collecting();
+  const delays = Array.from({ length: 200 }, (_, write) => notices.continueSeries(write));
+  assert.deepEqual([delays.indexOf(true), delays.lastIndexOf(false)], [63, 62]);
+
+  notices.postpone(notice(2, 5));
+  while (notices.sendOld());
+  assert.deepEqual([notices.continueSeries(203), notices.continueSeries(209)], [true, false]);
+});
+
+test('few notices are delayed if each write waits for the notice of the one before it', () => {
+  const { notices } = collecting();
+  let delayed = 0;
+  for (let write = 0; write < 1_000; write++) {
+    if (!notices.continueSeries(write)) continue;
+    delayed += 1;
+    for (const to of [2, 3]) notices.postpone(notice(to, write));
+    while (notices.sendOld());
+  }
+  assert.equal(delayed, 15);
+});
