@@ -13,6 +13,8 @@ import { type Answer, answeringServer, type FakeServer, fakeServer } from './fak
 import { streamsOf } from './streams.js';
 import { withoutRequestIds } from './without-request-ids.js';
 
+const PATIENT = { callTimeoutMs: 30_000, keepAliveMs: 600_000, connectTimeoutMs: 600_000 };
+
 /** Starts a server that notes the methods of its requests. */
 function start(answer: Answer, methods: string[]): Promise<FakeServer> {
   return answeringServer((method, request) => {
@@ -27,8 +29,7 @@ async function pair(t: TestContext, first: Answer, second: Answer = first) {
   const seen: readonly [string[], string[]] = [[], []];
   const [one, other] = [await start(first, seen[0]), await start(second, seen[1])];
   const link = await Link.to(one.endpoint);
-  const patient = { callTimeoutMs: 30_000, keepAliveMs: 600_000, connectTimeoutMs: 600_000 };
-  const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...patient });
+  const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...PATIENT });
   t.after(() => Promise.all([client.close(), link.close(), one.stop(), other.stop()]));
   await client.maintenance.status({ endpoint: link.endpoint });
   return { client, link, seen, other };
@@ -68,22 +69,28 @@ describe('failover from an unresponsive member', { concurrency: true, timeout: 3
   });
 
   test('calls keep waiting for the original member if no other endpoint responds', async (t) => {
-    const { client, link, seen, other } = await pair(t, () => ({}));
-    await other.stop();
-    const gone = await Link.to(other.endpoint);
-    gone.isSilent = true;
-    const second = new Client({ endpoints: [link.endpoint, gone.endpoint], connectTimeoutMs: 600_000 });
-    t.after(() => Promise.all([second.close(), gone.close()]));
+    const seen: string[] = [];
+    const member = await start(() => ({}), seen);
+    let acceptsConnections = true;
+    const link = await Link.to(() => (acceptsConnections ? member.endpoint : undefined));
+    const [closed, frozen] = [await Link.to(() => undefined), await Link.to(member.endpoint)];
+    const first = new Client({ endpoints: [link.endpoint, closed.endpoint], ...PATIENT });
+    const second = new Client({ endpoints: [link.endpoint, frozen.endpoint], ...PATIENT });
+    t.after(() => Promise.all([...[first, second, link, closed, frozen].map((one) => one.close()), member.stop()]));
+    for (const client of [first, second]) await client.maintenance.status({ endpoint: link.endpoint });
     await storeOf(second).kv.delete('a');
-    gone.kept = [];
+
+    // A new connection might respond before the old one does, and the client would rightly repeat its read there.
+    acceptsConnections = false;
     link.isSilent = true;
-    const calls = [storeOf(second).kv.get('a'), storeOf(client).kv.get('a')];
-    await waitUntil(() => gone.kept?.length !== 0, 'the client looks for another member');
+    frozen.isSilent = true;
+    const calls = [storeOf(second).kv.get('a'), storeOf(first).kv.get('a')];
+    await waitUntil(() => frozen.connections > 0, 'the client looks for another member');
     const held = await failure(storeOf(second).kv.put('a', 'late', { deadlineMs: 20 }));
     assert.equal(held.outcome, 'rejected');
     link.isSilent = false;
     await Promise.all(calls);
-    assert.deepEqual(seen[0], ['DeleteRange', 'Range', 'Range']);
+    assert.deepEqual(seen, ['DeleteRange', 'Range', 'Range']);
   });
 
   test('a client skips an unresponsive member when it connects', async (t) => {
