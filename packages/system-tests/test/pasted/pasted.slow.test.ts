@@ -45,6 +45,7 @@ const UNSAFE = [
   ['helm rollback quorate', /second paste, it loses the contents of kubernetes\/values/],
   ['kubectl delete pvc data-quorate-2', /second paste, it loses the contents of kubernetes\/pvc/],
   ['until quorate ls; do sleep 1; done; rm -f nothing', /it waits without a limit/],
+  ['kubectl delete pod quorate-0', /it waits without a limit/],
   ['rsync --delete data/ node1/', /does not know the program rsync/],
 ] as const;
 

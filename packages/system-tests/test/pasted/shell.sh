@@ -148,6 +148,9 @@ fake_kubectl() {
     *=*) mapfile -t objects < <(printf '%s\n' "${objects[@]}" | real grep -x "pvc/${fields##*=}") ;;
   esac
 
+  # kubectl may wait for the new pod of the same name, which the StatefulSet creates at once.
+  if [[ $* = delete\ *pod* && $* != *--wait=false* && $* != *--timeout=* ]]; then fault 'it waits without a limit'; fi
+
   case "$*" in
     exec*'snapshot save'*' -') real cat "$BACKUP" ;;
     exec*' tar '*) real tar -c -C "$DATA" wal ;;
