@@ -18,6 +18,8 @@ export async function makeFolder(directory: string, base?: string): Promise<void
   if (base === undefined) await refuseAmbiguousPath(directory);
   const missing = await missingDirectories(directory, async (path) => path === base || (await isDirectory(path)));
   for (const one of missing) await makeOne(one);
+  // The first check cannot follow a `..` after a directory that was missing.
+  if (base === undefined) await refuseParentOfLink(directory);
   // Sync even if the directory already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, directory])) await syncParent(one);
 }

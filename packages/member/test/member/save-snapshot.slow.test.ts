@@ -114,6 +114,8 @@ test('a path with .. after a symbolic link harms no other file', { skip: WITHOUT
   await assert.rejects(open({ dir: `${folder}/current/../data` }), AFTER_LINK);
   assert.equal(identity(), before);
   assert.deepEqual(readdirSync(path.join(folder, 'releases')).toSorted(), ['7', 'saved.db']);
+  await assert.rejects(restore({ source, dir: `${folder}/current/missing/../../data`, name: 'a' }), AFTER_LINK);
+  assert.equal(identity(), before);
 
   // Both readings of this path name one directory.
   mkdirSync(path.join(folder, 'releases', '7', 'src'));
