@@ -28,6 +28,7 @@ export class Outbox {
   readonly spares: SpareHeartbeats;
   readonly #deps: OutboxDependencies;
   readonly #encoder: PeerEncoder;
+  #areNoticesDue = false;
 
   constructor(deps: OutboxDependencies) {
     this.#deps = deps;
@@ -49,21 +50,35 @@ export class Outbox {
     // change, which waits until all members have seen the previous one.
     const commitsWrites = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const { isQuiet, startedMs } = this.#deps.turns;
-    const mayWait = commitsWrites && (!isQuiet || this.notices.continueSeries(startedMs));
+    this.#areNoticesDue = commitsWrites && isQuiet && !this.notices.continueSeries(startedMs);
     const asksAll = isQuiet && !this.#deps.isEncrypted;
 
-    let sent = 0;
+    let hasSent = false;
+    let needsTimer = false;
     for (const message of messages) {
-      if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
-      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick, asksAll)) {
+      if (commitsWrites && message.type === 'append' && message.entries.length === 0) {
+        this.notices.postpone(message);
+        needsTimer ||= !this.#areNoticesDue;
+      } else if (message.type === 'heartbeat' && this.spares.postpone(message, nowTick, asksAll)) {
+        needsTimer = true;
+      } else {
         this.send(message);
-        sent += 1;
+        hasSent = true;
       }
     }
 
     // Send the queued frames now, so that peers can work while this member writes its log or responds to clients.
-    if (sent > 0) this.#deps.network.flush();
-    if (sent < messages.length) this.#deps.requestPostponed();
+    if (hasSent) this.#deps.network.flush();
+    if (needsTimer) this.#deps.requestPostponed();
+  }
+
+  /**
+   * Sends the notices of a lone write. Call it once the write is applied, so that the writer's response does not wait
+   * for them.
+   */
+  sendDueNotices(): void {
+    if (this.#areNoticesDue) this.notices.sendWaiting();
+    this.#areNoticesDue = false;
   }
 
   sendPostponed(): void {

@@ -566,6 +566,7 @@ export class Replica implements NetworkInput {
     });
 
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
+    this.#outbox.sendDueNotices();
 
     for (const state of ready.readStates) this.#reads.confirm(state);
     if (ready.readStates.length > 0) this.#leaderless.unreachableLeader.responded();

@@ -9,6 +9,7 @@
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(a response to that member)--> sent
+ *     waiting --(a lone write is applied)--> sent
  *     waiting --(two calls of sendOld())--> sent
  *
  * Delaying or dropping a notice is safe, because Raft tolerates late and lost messages. A notice is harmless even if
@@ -91,6 +92,10 @@ export class CommitNotices {
     this.#send(message);
   }
 
+  sendWaiting(): void {
+    for (const to of this.#notices.keys()) this.sendTo(to);
+  }
+
   /**
    * Sends the delayed commit index updates that were already waiting at the previous call. Returns true if newer
    * updates are still waiting.
@@ -111,7 +116,7 @@ export class CommitNotices {
    * because the membership may change.
    */
   sendAll(): void {
-    for (const to of this.#notices.keys()) this.sendTo(to);
+    this.sendWaiting();
     this.#notices.clear();
   }
 }

@@ -227,6 +227,8 @@ describe('mass lease expiry', () => {
   it('expired leases are removed quickly without blocking writes', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
+    // The latency is the mean of the random default, with which the order of any two messages would shift the total.
+    cluster.network.setLatency(3, 3);
     const LEASES = 10_000;
     for (let n = 1; n <= LEASES; n++) {
       leader.execute({ kind: 'lease-grant', lease: BigInt(n), ttlSeconds: 5, timeMs: 0 });

@@ -10,6 +10,11 @@ function notice(to: number, commit: number): AppendMessage {
   return { type: 'append', from: 1, to, term: 3, previousIndex: commit, previousTerm: 3, entries: [], commit };
 }
 
+/** Asks the leader's notices, which a mock of postpone() has seen. */
+function isHoldingBack({ calls }: { readonly calls: readonly { readonly this: unknown }[] }): boolean {
+  return calls.some((call) => (call.this as CommitNotices).hasWaiting);
+}
+
 function collecting(): { readonly notices: CommitNotices; readonly sent: Message[] } {
   const sent: Message[] = [];
   return { notices: new CommitNotices((message) => void sent.push(message)), sent };
@@ -89,15 +94,29 @@ test('the leader holds back a commit notice under load, but not after a lone wri
   const leader = cluster.theLeader;
   for (let count = 0; count < 20; count++) leader.put('warm-up', '');
   const { mock } = t.mock.method(CommitNotices.prototype, 'postpone');
-  for (const key of 'abc') leader.put(key, '1');
-  assert.equal(mock.callCount(), 0);
+  for (const key of 'abc') {
+    leader.put(key, '1');
+    assert.equal(isHoldingBack(mock), false);
+  }
 
   const answers: ReturnType<typeof leader.execute>[] = [];
   leader.enter(() => {
     for (const key of 'abcdefgh') answers.push(leader.execute(putOf(key, Buffer.from('2'))));
   });
   cluster.until(() => answers.every(({ result }) => result !== undefined));
-  assert.ok(mock.callCount() > 0);
+  assert.equal(isHoldingBack(mock), true);
+});
+
+test('the leader responds to a lone write before it sends the commit notices', (t) => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  for (let count = 0; count < 20; count++) leader.put('warm-up', '');
+  const answers: ReturnType<typeof leader.execute>[] = [];
+  const hadResponded: boolean[] = [];
+  t.mock.method(CommitNotices.prototype, 'sendWaiting', () => hadResponded.push(answers[0]?.result !== undefined));
+  leader.enter(() => answers.push(leader.execute(putOf('a', Buffer.from('1')))));
+  cluster.until(() => answers[0]?.result !== undefined);
+  assert.deepEqual(hadResponded, [true]);
 });
 
 test('the leader holds back the notice of a lone write that continues a series', (t) => {
@@ -107,7 +126,7 @@ test('the leader holds back the notice of a lone write that continues a series',
   // The virtual network is too slow for a series.
   t.mock.method(CommitNotices.prototype, 'continueSeries', () => true);
   leader.put('a', '1');
-  assert.ok(mock.callCount() > 0);
+  assert.equal(isHoldingBack(mock), true);
 });
 
 test('a series begins after 64 close writes, outlasts one notice that waits in vain, and ends at a pause', () => {
