@@ -28,7 +28,6 @@ export class Outbox {
   readonly spares: SpareHeartbeats;
   readonly #deps: OutboxDependencies;
   readonly #encoder: PeerEncoder;
-  #areNoticesDue = false;
 
   constructor(deps: OutboxDependencies) {
     this.#deps = deps;
@@ -41,16 +40,16 @@ export class Outbox {
 
   /**
    * Handles the messages in a batch of Raft's output (a Ready): sends each one now or postpones it. Messages that must
-   * wait for the log write are not handled here.
+   * wait for the log write are not handled here. Returns whether a lone write's notices are due once it is applied.
    */
-  sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
-    if (messages.length === 0) return;
+  sendReady({ messages, committedEntries }: Ready, nowTick: number): boolean {
+    if (messages.length === 0) return false;
 
     // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration
     // change, which waits until all members have seen the previous one.
     const commitsWrites = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const { isQuiet, startedMs } = this.#deps.turns;
-    this.#areNoticesDue = commitsWrites && isQuiet && !this.notices.continueSeries(startedMs);
+    const areNoticesDue = commitsWrites && isQuiet && !this.notices.continueSeries(startedMs);
     const asksAll = isQuiet && !this.#deps.isEncrypted;
 
     let hasSent = false;
@@ -58,7 +57,7 @@ export class Outbox {
     for (const message of messages) {
       if (commitsWrites && message.type === 'append' && message.entries.length === 0) {
         this.notices.postpone(message);
-        needsTimer ||= !this.#areNoticesDue;
+        needsTimer ||= !areNoticesDue;
       } else if (message.type === 'heartbeat' && this.spares.postpone(message, nowTick, asksAll)) {
         needsTimer = true;
       } else {
@@ -70,15 +69,7 @@ export class Outbox {
     // Send the queued frames now, so that peers can work while this member writes its log or responds to clients.
     if (hasSent) this.#deps.network.flush();
     if (needsTimer) this.#deps.requestPostponed();
-  }
-
-  /**
-   * Sends the notices of a lone write. Call it once the write is applied, so that the writer's response does not wait
-   * for them.
-   */
-  sendDueNotices(): void {
-    if (this.#areNoticesDue) this.notices.sendWaiting();
-    this.#areNoticesDue = false;
+    return areNoticesDue;
   }
 
   sendPostponed(): void {

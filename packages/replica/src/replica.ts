@@ -557,7 +557,7 @@ export class Replica implements NetworkInput {
   #processReady(ready: Ready): void {
     this.turns.entriesAppended += ready.entries.length;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
-    this.#outbox.sendReady(ready, this.#nowTick);
+    const areNoticesDue = this.#outbox.sendReady(ready, this.#nowTick);
 
     const installed = ready.snapshot && this.#install(ready.snapshot.index);
     this.window.appendedAll(ready.entries);
@@ -566,7 +566,8 @@ export class Replica implements NetworkInput {
     });
 
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
-    this.#outbox.sendDueNotices();
+    // The notices follow the writer's response, so that the response does not wait for them.
+    if (areNoticesDue) this.#outbox.notices.sendWaiting();
 
     for (const state of ready.readStates) this.#reads.confirm(state);
     if (ready.readStates.length > 0) this.#leaderless.unreachableLeader.responded();
