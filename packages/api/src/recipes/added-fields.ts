@@ -20,6 +20,8 @@ export interface Checked<Output = unknown> {
 export type RunSchema = (input: unknown) => unknown;
 
 export const REFUSED: symbol = Symbol('refused');
+/** Number of runs in which a random choice among few values must show another one. */
+export const DRAWS = 32;
 
 /** Adds to the input those of the fields that leave the schema's output as it is. */
 export async function addFields(run: RunSchema, checked: Checked, fields: readonly AddedField[]): Promise<void> {
@@ -53,8 +55,11 @@ async function areHarmless(
 
   if (changed === REFUSED || fields.some((field) => differsAt(field, output, changed))) return false;
   // A transform may use the time or a random number, so ignore what also differs without the fields.
-  const again = await run(copyOfJson(input));
-  return differences(output, changed, again === REFUSED ? output : again) === 0;
+  for (let draw = 0; draw < DRAWS; draw++) {
+    const again = await run(copyOfJson(input));
+    if (again !== REFUSED && differences(output, changed, again) === 0) return true;
+  }
+  return false;
 }
 
 /** Returns a copy of the input, with the fields. */
@@ -71,7 +76,18 @@ export function setFields(input: unknown, fields: readonly AddedField[]): void {
   }
 }
 
-export function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
+export function removeFields(input: unknown, fields: readonly AddedField[]): void {
+  for (const field of fields) delete holderOf(input, field)[nameOf(field)];
+}
+
+/** Returns the values inside a field that have no fields themselves. */
+export function leavesOf(field: AddedField): AddedField[] {
+  const inner = isContainer(field.value) ? Object.entries(field.value) : [];
+  if (inner.length === 0) return [field];
+  return inner.flatMap(([name, value]) => leavesOf({ path: [...field.path, name], value }));
+}
+
+function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
   let holder = input as Record<string, unknown>;
   for (let at = 0; at < path.length - 1; at += 1) holder = holder[path[at] as string] as Record<string, unknown>;
   return holder;

@@ -4,6 +4,8 @@ import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { checkNotRounded, copyOfJson, type JsonInput, type JsonOutput, jsonFormOf, jsonOf } from '../common/json.js';
 import { addFields, type Checked, REFUSED, type RunSchema } from './added-fields.js';
+import { removeComputedFields } from './computed-fields.js';
+import { declaredDefaultsOf, type JsonSchemas } from './declared-defaults.js';
 import { Defaults } from './defaults.js';
 import { findDoubleTransform } from './double-transform.js';
 import { trackUnknownFields } from './unknown-fields.js';
@@ -101,17 +103,8 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
     return result.value;
   };
 
-  const outputOf = (result: SchemaResult<Output>): unknown => (result.issues === undefined ? result.value : REFUSED);
-  const run: RunSchema = (value) => {
-    try {
-      const result = schema['~standard'].validate(value);
-      return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);
-    } catch {
-      return REFUSED;
-    }
-  };
-
-  const defaults = new Defaults(run);
+  const run = runnerOf(schema);
+  const defaults = new Defaults(run, () => declaredDefaultsOf(schema));
   // A schema may change its input.
   const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
 
@@ -154,13 +147,15 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
       // The callback may mutate its argument, and checkTransforms() needs the old value.
       const given = copyOf(old);
       const text = stored && textOf(stored);
-      const unknownFieldsOf = text === undefined ? undefined : trackUnknownFields(JSON.parse(text), old, given);
+      const oldInput: unknown = text && JSON.parse(text);
+      const unknownFieldsOf = trackUnknownFields(oldInput, old, given);
       const result = await change(given);
 
       const input = jsonFormOf('the value', result);
       const checked = { input, output: await checkCopy(input) };
       await checkTransforms(old, checked);
       const written = copyOf(checked.output, { stored: input });
+      await removeComputedFields(run, { input: oldInput, output: old }, checked);
       await defaults.addTo(checked);
       if (unknownFieldsOf) await addFields(run, checked, unknownFieldsOf(result));
 
@@ -175,7 +170,20 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
   };
 }
 
-type JsonSchemas = Record<'input' | 'output', (options: { readonly target: string }) => unknown>;
+function outputOf(result: SchemaResult<unknown>): unknown {
+  return result.issues === undefined ? result.value : REFUSED;
+}
+
+function runnerOf(schema: Schema<unknown, unknown>): RunSchema {
+  return (value) => {
+    try {
+      const result = schema['~standard'].validate(value);
+      return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);
+    } catch {
+      return REFUSED;
+    }
+  };
+}
 
 /**
  * Whether the schema's input and output types are the same, according to Standard JSON Schema.

@@ -1,222 +1,189 @@
 /**
  * Stores a schema's defaults, because a default such as a random id would otherwise differ at each read.
  *
- * A schema's output also has the fields that its transforms compute. A default is a field that the schema asks its
- * input for, and does not compute from that input.
+ * A schema's output also has the fields that its transforms compute, which may be secrets. So a value is stored only if
+ * the schema declares it as a default, or if the schema accepts it as input and it is random or a time. A secret is the
+ * same in each run.
  */
-import { isPlain } from '../common/copy.js';
 import { copyOfJson } from '../common/json.js';
 import {
   type AddedField,
   addFields,
   byName,
   type Checked,
+  DRAWS,
   differences,
   differsAt,
   isContainer,
-  nameOf,
+  leavesOf,
   REFUSED,
   type RunSchema,
-  setFields,
+  removeFields,
   withFields,
 } from './added-fields.js';
-import {
-  decodedAmong,
-  decryptedAmong,
-  hasText,
-  isTime,
-  lostNames,
-  offeredTimesAmong,
-  type Suspects,
-  withoutComputedParts,
-} from './computed-fields.js';
 import { valueAt } from './double-transform.js';
-import { InputSpy } from './input-spy.js';
-import { isReturned, offerFor, withOffers } from './offers.js';
+import { type SpiedRun, spyOn } from './input-spy.js';
+import { KnownDefaults, leafNameOf } from './known-defaults.js';
+import { missingFields } from './missing-fields.js';
+import { hasSpan, spinUntilAfter, undecryptedTimesAmong } from './time-defaults.js';
 
-/** Maximum number of names, and of values for each, that are remembered. */
-const KNOWN_MAX = 64;
-/** Minimum length of an id or a date. */
-const ID_CHARS_MIN = 16;
-/** Number of runs in which a random choice among few values must show each of them. */
-const DRAWS = 32;
+/** The keys of a record can be any number of names. */
+const NAMES_MAX = 1024;
 
 export class Defaults {
   readonly #run: RunSchema;
-  /** The proven defaults of each name. A name alone proves nothing, because the branches of a union may share it. */
-  readonly #known = new Map<string, Set<unknown>>();
-  /** The names whose default has been a random id or a time. A secret looks like an id, but is the same in each run. */
+  readonly #declare: () => readonly AddedField[] | undefined;
+  readonly #known = new KnownDefaults();
+  /** The names that have a declared default. Null if the schema declares nothing, and undefined until it is asked. */
+  #declared: ReadonlySet<string> | null | undefined;
+  /** The names that have been random by themselves, and not by another field. */
   readonly #ids = new Set<string>();
-  /** The draws of each name. Concurrent writes share them, because each run of an async schema may call a service. */
-  readonly #draws = new Map<string, Promise<ReadonlySet<AddedField>>>();
+  /** The result of each name's first draws. Writes share it, because each run of an async schema may call a service. */
+  readonly #draws = new Map<string, Promise<ReadonlySet<string>>>();
 
-  constructor(run: RunSchema) {
+  constructor(run: RunSchema, declare: () => readonly AddedField[] | undefined) {
     this.#run = run;
+    this.#declare = declare;
   }
 
   /** Adds the defaults to the input. */
   async addTo(checked: Checked): Promise<void> {
-    const missing = missingFields(checked.input, checked.output, [], []);
+    const missing = missingFields(checked);
     if (missing.length === 0) return;
+    if (this.#declared === undefined) this.#readDeclarations();
+
     const known: AddedField[] = [];
     const unknown: AddedField[] = [];
-    for (const field of missing) (this.#isKnown(field) ? known : unknown).push(field);
+    for (const field of missing) (this.#known.has(field) ? known : unknown).push(field);
+    // Most writes have only known defaults, and perhaps random ids.
+    if (unknown.length === 0 || (await this.#areIds(unknown, known, checked))) {
+      return await addFields(this.#run, checked, missing);
+    }
+    // The known defaults come first, so that nothing varies because it is computed from them.
+    await addFields(this.#run, checked, known);
+    const proven = await this.#defaultsAmong(unknown, checked);
+    if (proven.length > 0) await addFields(this.#run, checked, [...known, ...proven]);
+  }
 
-    // One run is enough for most writes, whose defaults are known values, ids and dates. It tries each id with another
-    // digit, which is unlikely to make a wrong one valid.
-    if (
-      unknown.every((field) => isId(field) && this.#ids.has(nameOf(field)) && lostNames(field, checked).length === 0)
-    ) {
-      const offers = unknown.map(offerFor);
-      let output = this.#run(withOffers(withFields(checked.input, known), offers));
-      if (output instanceof Promise) output = await output;
-      const areReturned = offers.every((offer) => isReturned(offer, checked.output, output));
-      if (areReturned && differences(checked.output, output) === offers.length) {
-        return setFields(checked.input, missing);
+  /** Whether the fields have been random before, and are all that varies. */
+  async #areIds(fields: readonly AddedField[], known: readonly AddedField[], checked: Checked): Promise<boolean> {
+    if (fields.some((field) => isContainer(field.value) || !this.#ids.has(leafNameOf(field)))) return false;
+    let output = this.#run(withFields(checked.input, known));
+    if (output instanceof Promise) output = await output;
+    return (
+      fields.every((field) => varies(field, checked, output)) && differences(checked.output, output) === fields.length
+    );
+  }
+
+  async #defaultsAmong(unknown: readonly AddedField[], checked: Checked): Promise<AddedField[]> {
+    const startedMs = Date.now();
+    const again = await spyOn(this.#run, checked.input, unknown, false);
+    const fields = new Map(this.#acceptedAmong(unknown, checked, again).map((field) => [field, leavesOf(field)]));
+
+    // A *doubtful* leaf is not yet proven to be a default.
+    const doubtful = new Set<AddedField>();
+    const varying: AddedField[] = [];
+    for (const leaf of [...fields.values()].flat()) {
+      // The present time is no secret.
+      if (hasSpan(leaf.value, 0)) this.#known.add(leaf);
+      else if (this.#known.has(leaf)) continue;
+      else if (varies(leaf, checked, again.output)) varying.push(leaf);
+      else doubtful.add(leaf);
+    }
+    // A secret that is computed from a random id varies too, but only until the id is given.
+    for (const named of byName(varying)) {
+      const output = await this.#run(withFields(checked.input, without(fields, new Set([...doubtful, ...named]))));
+      if (this.#ids.size >= NAMES_MAX) this.#ids.clear();
+      for (const leaf of named) {
+        if (differsAt(leaf, checked.output, output)) this.#ids.add(leafNameOf(leaf));
+        else doubtful.add(leaf);
       }
     }
 
-    const proven = await this.#defaultsAmong(unknown, withFields(checked.input, known), checked);
-    for (const field of proven) this.#remember(field);
-    await this.#rememberIds(proven, checked);
-    await addFields(this.#run, checked, [...known, ...proven]);
-  }
-
-  async #defaultsAmong(fields: readonly AddedField[], base: unknown, checked: Checked): Promise<readonly AddedField[]> {
-    const run = this.#run;
-    const spy = new InputSpy(copyOfJson(base), fields, true);
-    const running = run(spy.input);
-    const isAsync = running instanceof Promise;
-    const spied = await running;
-    const again = spied === REFUSED ? await run(copyOfJson(base)) : spied;
-
-    // A schema that copies its input first asks for nothing, so a field that varies counts too.
-    const varies = (field: AddedField): boolean => again !== REFUSED && differsAt(field, checked.output, again);
-    const defaults = new Set(fields.filter((field) => spy.asked.has(field) || varies(field)));
-    const among = (some: readonly AddedField[]): Suspects => {
-      const others = new Set(defaults);
-      for (const field of some) others.delete(field);
-      return { fields: some, base: withFields(base, [...others]), checked, isAsync };
+    // A declared function may return another value by now, such as today's date.
+    if ([...doubtful].some((leaf) => this.#isDeclared(leaf))) this.#readDeclarations();
+    // A time in whole seconds or days does not vary in the draws, and only a declaration could prove it.
+    if (this.#declared === null && !again.isAsync) {
+      for (const time of undecryptedTimesAmong(this.#run, checked, [...doubtful])) this.#known.add(time);
+    }
+    const proven = (): AddedField[] => {
+      for (const leaf of doubtful) if (this.#known.has(leaf)) doubtful.delete(leaf);
+      return without(fields, doubtful);
     };
-    const rest = (): AddedField[] => fields.filter((field) => !defaults.has(field));
-
-    const texts = [...spy.asked].filter((field) => hasText(field.value));
-    for (const named of byName(texts)) {
-      for (const field of await decodedAmong(run, among(named))) defaults.delete(field);
-    }
-    const unasked = spy.hasListed ? rest().filter((field) => !spy.asked.has(field)) : [];
-    const times = unasked.length > 0 ? await offeredTimesAmong(run, among(unasked)) : [];
-    for (const field of times) defaults.add(field);
-    const accepted = [...spy.asked, ...times].filter((field) => defaults.has(field));
-    for (const field of await decryptedAmong(run, among(accepted))) defaults.delete(field);
-
-    const choices = rest().filter((field) => isChoice(field) && (spy.asked.has(field) || (spy.hasListed && !isAsync)));
-    const undrawn = choices.filter((field) => !this.#draws.has(nameOf(field)));
-    if (undrawn.length > 0) {
-      if (this.#draws.size >= KNOWN_MAX) this.#draws.clear();
-      const draws = this.#drawsOf(among(undrawn));
-      for (const field of undrawn) this.#draws.set(nameOf(field), draws);
-    }
-    for (const field of choices) {
-      if ((await this.#draws.get(nameOf(field)))?.has(field) || this.#isKnown(field)) defaults.add(field);
-    }
-
-    const objects = [...defaults].filter(({ value }) => isContainer(value) && hasText(value));
-    if (objects.length === 0) return [...defaults];
-    const pruned = await withoutComputedParts(run, among(objects));
-    for (const field of objects) defaults.delete(field);
-    return [...defaults, ...pruned];
+    const whole = proven().filter((field) => fields.has(field));
+    await this.#draw([...doubtful], { input: withFields(checked.input, whole), output: checked.output }, startedMs);
+    return proven();
   }
 
-  /** A random choice looks computed if it repeats its value. Returns the fields that vary, and learns their values. */
-  async #drawsOf({ fields, base, checked }: Suspects): Promise<ReadonlySet<AddedField>> {
-    const varying = new Set<AddedField>();
-    for (let draw = 0; draw < DRAWS; draw++) {
-      const output = await this.#run(copyOfJson(base));
-      if (output === REFUSED) break;
-      for (const field of fields.filter((one) => differsAt(one, checked.output, output))) {
-        varying.add(field);
-        this.#remember(field);
-        this.#remember({ path: field.path, value: valueAt(output, field.path) });
+  /** Returns the fields that the schema takes from its input. */
+  #acceptedAmong(
+    fields: readonly AddedField[],
+    { input }: Checked,
+    { asked, hasListed, isAsync }: SpiedRun,
+  ): AddedField[] {
+    const accepted = fields.filter((field) => asked.has(field) || this.#isDeclared(field));
+    // An async schema gets no wrong value. If it throws because of one, Zod causes an unhandled rejection.
+    if (!hasListed || isAsync) return accepted;
+
+    for (const named of byName(fields.filter((field) => !asked.has(field) && !this.#isDeclared(field)))) {
+      const wrong = named.map(({ path }) => ({ path, value: '?' }));
+      const output = this.#run(withFields(input, wrong));
+      accepted.push(...named.filter(({ path }) => output === REFUSED || valueAt(output, path) === '?'));
+    }
+    return accepted;
+  }
+
+  /** A random choice looks like a secret if it repeats its value. Learns the values of the leaves that vary. */
+  async #draw(leaves: readonly AddedField[], base: Checked, startedMs: number): Promise<void> {
+    const unseen = leaves.filter((leaf) => !this.#draws.has(leafNameOf(leaf)));
+    if (unseen.length > 0) {
+      if (this.#draws.size >= NAMES_MAX) this.#draws.clear();
+      const draws = this.#varyingNames(unseen, base, startedMs);
+      for (const leaf of unseen) this.#draws.set(leafNameOf(leaf), draws);
+    }
+    const random: AddedField[] = [];
+    for (const leaf of leaves) if ((await this.#draws.get(leafNameOf(leaf)))?.has(leafNameOf(leaf))) random.push(leaf);
+    await this.#varyingNames(random, base, startedMs);
+  }
+
+  async #varyingNames(leaves: readonly AddedField[], base: Checked, startedMs: number): Promise<ReadonlySet<string>> {
+    const names = new Set<string>();
+    for (let draw = 0; draw < DRAWS && leaves.some((leaf) => !this.#known.has(leaf)); draw++) {
+      if (draw === 0) spinUntilAfter(startedMs);
+      const output = await this.#run(copyOfJson(base.input));
+      for (const leaf of leaves.filter((one) => varies(one, base, output))) {
+        names.add(leafNameOf(leaf));
+        this.#known.add(leaf);
       }
     }
-    return varying;
+    return names;
   }
 
-  async #rememberIds(proven: readonly AddedField[], { input, output }: Checked): Promise<void> {
-    const ids = proven.filter((field) => isId(field) && !this.#ids.has(nameOf(field)));
-    if (ids.length === 0) return;
-    const again = await this.#run(copyOfJson(input));
-    if (this.#ids.size >= KNOWN_MAX) this.#ids.clear();
-    for (const id of ids) if (isTime(id.value) || differsAt(id, output, again)) this.#ids.add(nameOf(id));
+  #readDeclarations(): void {
+    const defaults = this.#declare();
+    for (const field of defaults ?? []) this.#known.add(field);
+    this.#declared = defaults ? new Set([...defaults, ...defaults.flatMap(leavesOf)].map(leafNameOf)) : null;
   }
 
-  #isKnown(field: AddedField): boolean {
-    return this.#known.get(nameOf(field))?.has(identityOf(field)) === true;
-  }
-
-  #remember(field: AddedField): void {
-    const values = this.#known.get(nameOf(field)) ?? new Set();
-    if (values.size >= KNOWN_MAX) values.clear();
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    this.#known.set(nameOf(field), values.add(identityOf(field)));
+  #isDeclared(field: AddedField): boolean {
+    return this.#declared?.has(leafNameOf(field)) === true;
   }
 }
 
-function isChoice({ value }: AddedField): boolean {
-  return typeof value === 'boolean' || (typeof value === 'string' && value.length < ID_CHARS_MIN);
+/** A run that lacks the field proves nothing, because a service may have failed in it. */
+function varies(leaf: AddedField, checked: Checked, output: unknown): boolean {
+  return valueAt(output, leaf.path) !== undefined && differsAt(leaf, checked.output, output);
 }
 
-function identityOf({ value }: AddedField): unknown {
-  return typeof value === 'object' ? JSON.stringify(value) : value;
-}
-
-function isId({ value }: AddedField): boolean {
-  return typeof value === 'string' && value.length >= ID_CHARS_MIN && /\d/.test(value);
-}
-
-/** Collects the fields that only the output has, in the form in which JSON would store them. */
-function missingFields(input: unknown, output: unknown, path: string[], found: AddedField[]): AddedField[] {
-  if (Array.isArray(output) && Array.isArray(input)) {
-    for (let at = 0; at < output.length; at++) {
-      if (typeof output[at] !== 'object') continue;
-      path.push(String(at));
-      missingFields(input[at], output[at], path, found);
-      path.pop();
-    }
-  }
-  if (!isContainer(input) || Array.isArray(input) || !isPlain(output)) return found;
-
-  for (const name in output) {
-    const field = output[name];
-    if (field === input[name]) continue;
-    path.push(name);
-    if (Object.hasOwn(input, name)) missingFields(input[name], field, path, found);
-    else {
-      const value = storedFormOf(field);
-      if (value !== undefined) found.push({ path: path.slice(), value });
-    }
-    path.pop();
-  }
-  return found;
-}
-
-/** Returns undefined for a field that JSON cannot store, such as a bigint. Each read then computes that field. */
-function storedFormOf(field: unknown): unknown {
-  if (typeof field === 'string' || typeof field === 'boolean' || Number.isFinite(field)) return field;
-  if (Array.isArray(field) && field.length === 0) return [];
-  if (field instanceof Date) return textOfDate(field);
-  try {
-    return field === undefined ? undefined : JSON.parse(JSON.stringify(field));
-  } catch {
-    return undefined;
-  }
-}
-
-let lastDate: { readonly time: number; readonly text: string | null } | undefined;
-
-/** The writes of a burst have the same time, and its text costs more than a run of most schemas. */
-function textOfDate(date: Date): string | null {
-  if (lastDate?.time !== date.getTime()) lastDate = { time: date.getTime(), text: date.toJSON() };
-  return lastDate.text;
+/** Returns the fields without the removed leaves. A field that loses all of its leaves is left out. */
+function without(fields: ReadonlyMap<AddedField, AddedField[]>, removed: ReadonlySet<AddedField>): AddedField[] {
+  return [...fields].flatMap(([field, leaves]) => {
+    const lost = leaves.filter((leaf) => removed.has(leaf));
+    if (lost.length === 0) return [field];
+    if (lost.length === leaves.length) return [];
+    const value = copyOfJson(field.value);
+    const inner = lost.map((leaf) => ({ ...leaf, path: leaf.path.slice(field.path.length) }));
+    removeFields(value, inner);
+    return [{ path: field.path, value }];
+  });
 }

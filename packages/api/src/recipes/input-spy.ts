@@ -1,24 +1,27 @@
 /** Finds out which fields a schema asks its input for. Standard Schema does not list them. */
-import { type AddedField, nameOf } from './added-fields.js';
+import { copyOfJson } from '../common/json.js';
+import { type AddedField, nameOf, REFUSED, type RunSchema } from './added-fields.js';
 
-export class InputSpy {
-  /** The input, with a proxy for each object that lacks fields. */
-  readonly input: object;
-  readonly asked: Set<AddedField> = new Set();
-  /** The names that were read in those objects. */
-  readonly read: Set<string | symbol> = new Set();
-  /** Whether the schema has listed the names of such an object, as it does to copy it. */
-  hasListed: boolean = false;
-  readonly #supplies: boolean;
+export interface SpiedRun {
+  readonly output: unknown;
+  readonly isAsync: boolean;
+  readonly asked: ReadonlySet<AddedField>;
+  /** Whether the schema has listed the names of an object that lacks fields. It may then ask a copy instead. */
+  readonly hasListed: boolean;
+}
 
-  /** With `supplies`, a schema that asks for a missing field gets its value. */
-  constructor(input: unknown, missing: readonly AddedField[], supplies: boolean) {
-    this.#supplies = supplies;
-    this.input = this.#wrap(input, missing, 0);
-  }
+/** Runs the schema with a proxy for each object that lacks fields. With `supplies`, it gets those that it asks for. */
+export async function spyOn(
+  run: RunSchema,
+  input: unknown,
+  missing: readonly AddedField[],
+  supplies: boolean,
+): Promise<SpiedRun> {
+  const asked = new Set<AddedField>();
+  let hasListed = false;
 
-  #wrap(input: unknown, fields: readonly AddedField[], depth: number): object {
-    const holder = input as Record<string | symbol, unknown>;
+  const wrap = (object: unknown, fields: readonly AddedField[], depth: number): object => {
+    const holder = object as Record<string | symbol, unknown>;
     const own: AddedField[] = [];
     const inner = new Map<string, AddedField[]>();
     for (const field of fields) {
@@ -27,26 +30,30 @@ export class InputSpy {
       else if (inner.has(name)) inner.get(name)?.push(field);
       else inner.set(name, [field]);
     }
-    for (const [name, below] of inner) holder[name] = this.#wrap(holder[name], below, depth + 1);
+    for (const [name, below] of inner) holder[name] = wrap(holder[name], below, depth + 1);
     if (own.length === 0) return holder;
 
     // The proxy lists none of the missing fields, so that a loose schema does not pass them on.
     const ask = (name: string | symbol): PropertyDescriptor | undefined => {
       const field = own.find((one) => nameOf(one) === name);
-      if (field !== undefined) this.asked.add(field);
-      return field && this.#supplies ? { value: field.value, configurable: true } : undefined;
+      if (field !== undefined) asked.add(field);
+      return field && supplies ? { value: copyOfJson(field.value), configurable: true } : undefined;
     };
     return new Proxy(holder, {
-      get: (_, name) => {
-        this.read.add(name);
-        return name in holder ? holder[name] : ask(name)?.value;
-      },
+      get: (_, name) => (name in holder ? holder[name] : ask(name)?.value),
       ownKeys: () => {
-        this.hasListed = true;
+        hasListed = true;
         return Reflect.ownKeys(holder);
       },
       has: (_, name) => name in holder || ask(name) !== undefined,
       getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(holder, name) ?? ask(name),
     });
-  }
+  };
+
+  const running = run(wrap(copyOfJson(input), missing, 0));
+  const isAsync = running instanceof Promise;
+  const output = isAsync ? await running : running;
+  if (output !== REFUSED) return { output, isAsync, asked, hasListed };
+  // structuredClone() refuses a proxy.
+  return { output: await run(copyOfJson(input)), isAsync, asked, hasListed: true };
 }

@@ -27,6 +27,17 @@ async function stored(schema: Schema<unknown, unknown>, value: unknown): Promise
   return await store.value('v').json().get();
 }
 
+async function namesOf(schema: Schema<unknown, unknown>, value: unknown): Promise<string[]> {
+  return Object.keys((await stored(schema, value)) as object).toSorted();
+}
+
+/** The schema as a library without Standard JSON Schema would offer it. */
+function undeclared(schema: Schema<unknown, unknown>): Schema<unknown, unknown> {
+  return { '~standard': { version: 1, vendor: 'other', validate: schema['~standard'].validate } };
+}
+
+const bothKinds = (schema: Schema<unknown, unknown>): Schema<unknown, unknown>[] => [schema, undeclared(schema)];
+
 test('unknown fields stay at their path, and the callback does not see them', async () => {
   const schema = z.object({ stats: z.object({ n }) });
   const result = await updated(schema, { stats: { n: 1, last: 5 }, newer: [1] }, (old) => {
@@ -231,6 +242,7 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
     const box = `v1:${data}:${cipher.getAuthTag().toString('hex')}`;
     const names = Object.keys((await stored(schema, { id: randomUUID(), box })) as object);
     assert.deepEqual([secret, names.toSorted()], [secret, ['box', 'expiresAt', 'id', 'meta']]);
+    assert.ok(!(await namesOf(undeclared(schema), { id: randomUUID(), box })).includes('plain'), String(secret));
   };
 
   const lastYear = new Date(Date.now() - 365 * 86_400_000);
@@ -240,10 +252,105 @@ test('a write stores no decrypted secret of any type, and the defaults beside it
   for (const secret of ['pw', 'sk_live_1234567890123456', token, 4711, '1990-01-31T00:00:00.000Z', ...withDigits]) {
     for (const schema of schemas) await check(secret, schema);
   }
-  const fresh = [`token-${Date.now()}-AbCd`, { token: 'pw', issuedAt: Date.now() }];
-  for (const secret of [seconds, lastYear.toISOString(), lastYear.toISOString().slice(0, 10), ...fresh]) {
-    for (const schema of fallbacks) await check(secret, schema);
+  for (const secret of [seconds, lastYear.toISOString(), lastYear.toISOString().slice(0, 10), `token-${Date.now()}`]) {
+    for (const schema of schemas) await check(secret, schema);
   }
+  for (const schema of fallbacks) await check({ token: 'pw', issuedAt: Date.now() }, schema);
+});
+
+test('a write stores no secret from a vault or from bytes, even if the schema would accept it as input', async () => {
+  const lastYear = new Date(Date.now() - 365 * 86_400_000).toISOString();
+  const given = { user: 'ada', bytes: [...Buffer.from(lastYear)] };
+  const record = z.object({ user: z.string(), bytes: z.array(n), id: random, plain: z.unknown().optional() });
+  const filled = (read: (old: z.output<typeof record>) => unknown): Schema<unknown, unknown> =>
+    record.transform((old) => ({ ...old, plain: old.plain ?? read(old) }));
+  const fetched = (secret: unknown): Schema<unknown, unknown> =>
+    record.transform(async (old) => ({ ...old, plain: old.plain ?? secret }));
+
+  const schemas = [
+    ...['pw', 'sk_live_1234567890123456', 4711, true, ['pw']].flatMap((secret) => [
+      filled(() => secret),
+      fetched(secret),
+    ]),
+    fetched(lastYear),
+    filled(() => ({ token: 'pw', fetchedAt: Date.now() })),
+    filled(() => ({ token: 'pw', session: randomUUID() })),
+    filled(({ bytes }) => Buffer.from(bytes).toString()),
+    filled(({ id }) => `key of ${id}`),
+    record.extend({ plain: z.string().default('') }).transform((old) => ({ ...old, plain: old.plain || 'pw' })),
+    record.extend({ plain: z.string().default('') }).transform((old) => ({ ...old, plain: old.plain || `${old.id}!` })),
+  ];
+  for (const [at, schema] of [...schemas.flatMap(bothKinds), filled(() => lastYear)].entries()) {
+    for (const _ of ['first', 'second']) {
+      assert.deepEqual([at, await namesOf(schema, given)], [at, ['bytes', 'id', 'user']]);
+    }
+  }
+});
+
+test('a write stores no secret that is computed from its time, or picked at random', async () => {
+  const timed = z
+    .object({ at: n.default(Date.now), key: z.string().optional() })
+    .transform((old) => ({ ...old, key: old.key ?? `key of ${old.at}` }));
+  let picks = 0;
+  const picking = [z.object, z.looseObject].map((object) =>
+    object({ at: n.default(Date.now) }).transform((old) => ({ ...old, key: ++picks % 3 === 0 ? 'one' : 'two' })),
+  );
+  for (const schema of [timed, ...picking].flatMap(bothKinds)) {
+    for (let write = 0; write < 8; write++) assert.deepEqual(await namesOf(schema, {}), ['at']);
+  }
+});
+
+test('a write stores no secret if its vault fails in one run', async () => {
+  let runs = 0;
+  const schema = z
+    .object({ plain: z.string().optional() })
+    .transform((old) => ({ plain: old.plain ?? (++runs === 2 ? undefined : 'pw') }));
+  assert.deepEqual(await stored(schema, {}), {});
+});
+
+test('update() stores no decrypted field that its callback has copied', async () => {
+  for (const object of [z.object, z.looseObject]) {
+    const item = object({ box: z.string(), n: n.default(0) }).transform((old) => ({ ...old, plain: atob(old.box) }));
+    const list = ['a', 'b'].map((secret) => ({ box: btoa(secret) }));
+    for (const schema of [z.array(item), undeclared(z.array(item))]) {
+      const result = await updated(schema, list, (old) => (old as object[]).toReversed());
+      assert.deepEqual(result, list.map((one) => ({ ...one, n: 0 })).toReversed());
+    }
+  }
+});
+
+test('update() stores a computed field that the schema accepts as input', async () => {
+  const passing = z.looseObject({}).transform((old) => ({ slug: 'computed', ...old }));
+  assert.deepEqual(await updated(passing, {}, () => ({ slug: 'mine' })), { slug: 'mine' });
+  const naming = z.object({ slug: z.string().optional() }).transform(({ slug }) => ({ slug: slug ?? 'computed' }));
+  assert.deepEqual(await updated(naming, {}, (old) => old), { slug: 'computed' });
+});
+
+test('a write stores the value that a declared function has now', async () => {
+  let tenant = '';
+  const schema = z.object({ tenant: z.string().default(() => tenant), ends: z.string().default(() => `${tenant}9`) });
+  for (tenant of ['1800000000', 'b', 'c']) assert.deepEqual(await stored(schema, {}), { tenant, ends: `${tenant}9` });
+});
+
+test('a schema that declares nothing stores its random defaults and times, and no constant', async () => {
+  let flips = 0;
+  const hash = '3f786850e387550fdab836ed7e6dc881de23001b';
+  const changing = {
+    id: random,
+    flip: z.boolean().default(() => ++flips % 5 === 0),
+    at: z.coerce.date().default(() => new Date()),
+    ends: n.default(() => Date.now() + 3_600_000),
+    digits: z.string().default(() => String(Date.now() + 3_600_000)),
+    inner: z.object({ id: random, role: z.string().default('user') }).prefault({}),
+  };
+  const record = z.object({ ...changing, hash: z.string(), role: z.string().default('user') });
+  for (const schema of [record, z.preprocess(shallowCopy, record), record.refine(async () => true)].map(undeclared)) {
+    for (let write = 0; write < 6; write++) {
+      assert.deepEqual(await namesOf(schema, { hash }), [...Object.keys(changing), 'hash'].toSorted());
+    }
+  }
+  const coarse = record.extend({ exp: n.default(() => Math.floor(Date.now() / 1000) + 3600) });
+  assert.ok((await namesOf(undeclared(coarse), { hash })).includes('exp'));
 });
 
 test('a write stores no secret after writes in which the schema has found nothing to decrypt', async () => {
@@ -256,19 +363,15 @@ test('a write stores no secret after writes in which the schema has found nothin
   assert.deepEqual(await stored(schema, { box }), { box });
 });
 
-test('a write stores constant defaults beside a hash, and an async schema its times and ids', async () => {
+test('a write stores all declared defaults beside a hash', async () => {
   const hash = '3f786850e387550fdab836ed7e6dc881de23001b';
   const meta = z.object({ at: n, source: z.string() }).default(() => ({ at: Date.now(), source: 'api' }));
   const schema = z.object({ hash: z.string(), meta, id: random, role: z.string().default('user') });
   const awaiting = schema.refine(async () => true);
   for (let write = 0; write < 5; write++) {
-    assert.deepEqual(Object.keys((await stored(schema, { hash })) as object).toSorted(), [
-      'hash',
-      'id',
-      'meta',
-      'role',
-    ]);
-    assert.deepEqual(Object.keys((await stored(awaiting, { hash })) as object).toSorted(), ['hash', 'id', 'meta']);
+    for (const one of [schema, awaiting]) {
+      assert.deepEqual(await namesOf(one, { hash }), ['hash', 'id', 'meta', 'role']);
+    }
   }
 });
 
@@ -311,7 +414,7 @@ test('a schema never gets a changed URL, word, id, path or date of the value', a
     'src/components/Button/index.ts',
     '2027-01-31T10:00:00Z',
   ];
-  await stored(z.object({ texts: z.array(text), role: z.string().default('user') }), { texts });
+  await stored(undeclared(z.object({ texts: z.array(text), ends: n.default(Date.now() + 60_000) })), { texts });
   assert.deepEqual([...seen], texts);
 });
 
@@ -400,7 +503,7 @@ test('the runs of a schema do not grow with the number of random defaults', asyn
   const schema = z.preprocess((given) => ++runs && given, items);
   const empty = Array.from({ length: 100 }, () => ({}));
   const result = (await stored(schema, empty)) as { weight?: number }[];
-  assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 3]);
+  assert.deepEqual([result.filter(({ weight }) => weight !== undefined).length, runs], [100, 4]);
 });
 
 test('a cycle is refused after few visits of its objects', async () => {
