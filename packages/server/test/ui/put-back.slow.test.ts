@@ -268,3 +268,29 @@ test('a restore in steps names each kept key once, even one that its preview did
     ['a/0', 'a/3'],
   );
 });
+
+test('a restore names a key that has gained a TTL, even if the key was right in the preview or has the old value', async (t) => {
+  const { page, store } = await runPage(t);
+  const ttlMs = 60_000;
+  for (const bytes of [1, LARGE]) {
+    await store.kv.deleteRange({ prefix: 'a/' });
+    for (const key of ['a/changed', 'a/same', 'a/session']) await store.kv.put(key, 'good');
+    const revision = await fill(store, 3, 'g', bytes);
+    await store.kv.put('a/session', 'skipped by the preview', { ttlMs });
+    const seenRevision = await fill(store, 3, 'b', bytes);
+    const later = { 'a/2': 'g'.repeat(bytes), 'a/changed': 'newer', 'a/same': 'good', 'a/session': 'renewed' };
+    for (const [key, value] of Object.entries(later)) await store.kv.put(key, value, { ttlMs });
+
+    const strict = { prefix: 'a/', revision, seenRevision };
+    const refused = (await page.send('keys/restore', strict)).body.error?.details;
+    const request = { ...strict, keepsNewer: true, namesAllNewer: true };
+    let step = await page.call('keys/restore', request);
+    while (step.next !== undefined) step = await page.call('keys/restore', { ...request, from: step.next });
+    for (const newer of [refused, step.newer]) {
+      assert.deepEqual(
+        newer?.keys.map(({ text }: AnyJson) => text),
+        ['a/2', 'a/changed', 'a/same'],
+      );
+    }
+  }
+});

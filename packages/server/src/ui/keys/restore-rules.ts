@@ -50,20 +50,28 @@ export function isSkipped(
   return reason !== undefined;
 }
 
+export function isWrittenSince(view: BrowseView, { seenRevision }: RestoreArguments, { head }: Difference): boolean {
+  return view.keyspace.versions.modRevision(head) > (seenRevision ?? view.revision);
+}
+
 /**
- * A key that was written after `seenRevision` is `newer`, unless it already has the value to restore. It is then
- * `done`, so a request that is repeated after a lost response finds nothing to write.
+ * A key that was written after `seenRevision` is `newer`, unless it is already as the restore would leave it. It is
+ * then `done`, so a request that is repeated after a lost response finds nothing to write.
  */
 export function stateOf(
   view: BrowseView,
   restore: RestoreArguments,
   one: Difference,
 ): 'skipped' | 'due' | 'done' | 'newer' {
-  const { head, right } = one;
+  const { head, left, right } = one;
   if (isSkipped(restore, one)) return 'skipped';
-  if (view.keyspace.versions.modRevision(head) <= (restore.seenRevision ?? view.revision)) return 'due';
+  if (!isWrittenSince(view, restore, one)) return 'due';
   if (isTombstone(head)) return right === undefined ? 'done' : 'newer';
-  return right !== undefined && Buffer.compare(view.keyValue(head).value, right.value) === 0 ? 'done' : 'newer';
+
+  const { value, lease } = view.keyValue(head);
+  // The restore itself gives a new lease only to a job's delay.
+  if (lease !== NO_LEASE && lease !== left?.lease && deletedDelayOf(one) === undefined) return 'newer';
+  return right !== undefined && Buffer.compare(value, right.value) === 0 ? 'done' : 'newer';
 }
 
 export function newerKeysOf(keys: ReadonlySet<Key>): NewerKeys | undefined {

@@ -10,6 +10,7 @@ import { updateOf } from '@quorate/member/serving';
 import { type Compare, type Key, NO_LEASE, type Operation, putOf } from '@quorate/state-machine';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/state-machine/browse/changes';
 import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/state-machine/browse/view';
+import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { type PageCallContext, type PageCallTable, read, write } from '../common/call.js';
@@ -17,7 +18,14 @@ import { conflict } from '../common/errors.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, shape } from './arguments.js';
 import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { inRestoreOrder } from './restore-order.js';
-import { deletedDelayOf, isSkipped, newerKeysOf, type RestoreArguments, stateOf } from './restore-rules.js';
+import {
+  deletedDelayOf,
+  isSkipped,
+  isWrittenSince,
+  newerKeysOf,
+  type RestoreArguments,
+  stateOf,
+} from './restore-rules.js';
 import { historyRoomOf, RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, modRevisionEquals, transact } from './writes.js';
@@ -90,7 +98,7 @@ function ifUnchanged(change: Difference): Operation {
 /** Finds the writes of the step that begins at `given.from`. */
 function* planStep(
   view: BrowseView,
-  given: RestoreArguments & { readonly from: Key } & {
+  given: RestoreArguments & { readonly from: Key; readonly seenRevision: number } & {
     readonly [Flag in 'keepsNewer' | 'namesAllNewer']?: boolean | undefined;
   },
   context: PageCallContext,
@@ -113,16 +121,25 @@ function* planStep(
   // A key that was right in the preview may be wrong by now. Here and below, the first step checks for all steps, so
   // that a refusal comes before any write. Each later step checks only its own keys.
   function* findNewer(first: Key): IncrementalTask<void> {
-    // A key that has gained a lease is skipped in the present state, so only the preview's differences reveal it.
-    const coversOtherSteps = first === '' && (given.from !== '' || next !== undefined);
-    for (const seenRevision of coversOtherSteps ? [view.revision, given.seenRevision] : [view.revision]) {
-      yield* visit(view, { ...given, seenRevision }, first, {
-        visit: (one) => {
-          if (stateOf(view, given, one) === 'newer') step.newer.add(one.key);
-          return first === '' || next === undefined || one.key < next;
-        },
-        shouldStop: () => false,
-      });
+    const skipped: Difference[] = [];
+    yield* visit(view, { ...given, seenRevision: view.revision }, first, {
+      visit: (one) => {
+        const state = stateOf(view, given, one);
+        if (state === 'newer') step.newer.add(one.key);
+        if (state === 'skipped' && isWrittenSince(view, given, one)) skipped.push(one);
+        return first === '' || next === undefined || one.key < next;
+      },
+      shouldStop: () => false,
+    });
+
+    // A key that has gained a lease is skipped in the present state, so its state in the preview decides. A new key
+    // with a lease, such as a session, is no reason to refuse.
+    for (const one of skipped) {
+      const seen = yield* view.versionAt(one.head, given.seenRevision);
+      const left = seen === NO_VERSION ? undefined : view.keyValue(seen);
+      const isNew = left === undefined && one.right === undefined;
+      if (!isNew && stateOf(view, given, { ...one, left }) === 'newer') step.newer.add(one.key);
+      if (view.spend(1)) yield;
     }
   }
   if (given.keepsNewer !== true) {
