@@ -104,7 +104,7 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
   };
 
   const run = runnerOf(schema);
-  const defaults = new Defaults(run, () => declaredDefaultsOf(schema));
+  const defaults = new Defaults(run, () => declaredDefaultsOf(schema['~standard']));
   // A schema may change its input.
   const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
 

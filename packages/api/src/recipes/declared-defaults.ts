@@ -1,6 +1,5 @@
 /** Reads a schema's defaults from its Standard JSON Schema, which not every library has. */
 import { type AddedField, isContainer } from './added-fields.js';
-import type { Schema } from './codecs.js';
 
 export type JsonSchemas = Record<'input' | 'output', (options: object) => unknown>;
 
@@ -8,8 +7,8 @@ export type JsonSchemas = Record<'input' | 'output', (options: object) => unknow
 const libraryOptions = { unrepresentable: 'any', errorMode: 'ignore', fallback: ({ base }: { base: unknown }) => base };
 
 /** A default that is a function has the value which it returns now. Each path has only the field's name. */
-export function declaredDefaultsOf(schema: Schema<unknown, unknown>): AddedField[] | undefined {
-  const { jsonSchema } = schema['~standard'] as { readonly jsonSchema?: JsonSchemas };
+export function declaredDefaultsOf(standard: object): AddedField[] | undefined {
+  const { jsonSchema } = standard as { readonly jsonSchema?: JsonSchemas };
   const options = { target: 'draft-2020-12', libraryOptions };
   try {
     // Zod declares the default of an object with a transform inside only for the output.
