@@ -76,8 +76,8 @@ export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
 /** Pause in milliseconds after a worker could not add a run. */
 const RETRY_MS = 10_000;
 /**
- * Milliseconds from which a stored time in the future counts as the mistake of a wrong clock. A smaller mistake only
- * makes the repeat late, whereas its correction could run a planned time twice.
+ * Milliseconds from which a stored time in the future counts as the mistake of a wrong clock. A smaller mistake is
+ * waited out, because its correction could run a planned time twice.
  */
 const WRONG_CLOCK_MS = 86_400_000;
 
@@ -86,12 +86,32 @@ let cron: Promise<typeof Cron> | undefined;
 const loadCron = (): Promise<typeof Cron> => (cron ??= import('../cron.js'));
 
 /** A repeat goes before the queue's backlog, so that its run joins that backlog on time. */
-function writeOperations(store: BasicStore, keys: QueueKeys, id: string, json: string, plan: StoredPlan): Operation[] {
-  const delayMs = Math.max(0, plan.nextAt - store.clock.dateMs());
-  return [
-    ...enqueueOperations(store, keys, id, json, { failures: 0, priority: PRIORITY_MAX, repeat: plan }),
-    ...(delayMs === 0 ? [op.delete(keys.of('delays', id))] : delayOperations(store, keys, id, delayMs)),
-  ];
+function writeOperations(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  json: string,
+  plan: StoredPlan,
+): readonly Operation[] {
+  return enqueueOperations(store, keys, id, json, { failures: 0, priority: PRIORITY_MAX, repeat: plan });
+}
+
+/**
+ * Delays a repeat until its planned time, but not past its pattern's next time by this process's clock. A clock that is
+ * behind would otherwise add its whole error to the delay, and all runs in that time would be lost.
+ */
+function waitOperations(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  { pattern, timeZone, nextAt }: StoredPlan,
+  timeAfter: typeof Cron.timeAfter,
+): readonly Operation[] {
+  const nowMs = store.clock.dateMs();
+  if (nextAt <= nowMs) return [op.delete(keys.of('delays', id))];
+  const ownAt = timeAfter(pattern, timeZone, nowMs);
+  const delayMs = Math.min(nextAt, typeof ownAt === 'number' ? ownAt : Infinity) - nowMs;
+  return delayOperations(store, keys, id, delayMs);
 }
 
 /** Returns the time of the last run, or 0 if there is none or a wrong clock has stored it. */
@@ -115,7 +135,7 @@ export async function setRepeat(
     throw invalid(`the value of the repeat ${describeValue(name)} is too large; allowed: ${RECORD_BYTES_MAX} bytes`);
   }
 
-  const { firstTimeAfter } = await loadCron();
+  const { firstTimeAfter, timeAfter } = await loadCron();
   const [id, settings] = [REPEAT_IDS + name, { pattern, timeZone, priority, group, attempts, timeoutMs }];
   const at = keys.of('jobs', id);
   // A worker that is adding a run of the earlier plan loses its claim, and so adds none.
@@ -132,7 +152,11 @@ export async function setRepeat(
     const nowMs = store.clock.dateMs();
     const afterMs = Math.max(nowMs, trusted(lastAt, nowMs));
     const nextAt = keepsTimes ? (dueAt as number) : firstTimeAfter(pattern, timeZone, afterMs);
-    const success = writeOperations(store, keys, id, json, { ...settings, nextAt, lastAt });
+    const plan = { ...settings, nextAt, lastAt };
+    const success = [
+      ...writeOperations(store, keys, id, json, plan),
+      ...waitOperations(store, keys, id, plan, timeAfter),
+    ];
     if (found !== undefined) success.push(...claimKeys.map((key) => op.delete(key)));
 
     const write = { compare: [when.modRevision(at, '=', found?.modRevision ?? 0)], success, failure: [op.get(at)] };
@@ -157,11 +181,10 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
   if (plannedAt > nowMs) {
     // A process whose clock is far ahead may have stored a time that skips many runs.
     const [nextAt, latestAt] = [0, WRONG_CLOCK_MS].map((ms) => timeAfter(pattern, timeZone, nowMs + ms));
-    const waiting =
-      typeof nextAt === 'number' && typeof latestAt === 'number' && plannedAt > latestAt
-        ? writeOperations(store, keys, id, json, { ...repeat, nextAt })
-        : delayOperations(store, keys, id, plannedAt - nowMs);
-    return await claims.putBack(claim, waiting);
+    const isWrong = typeof nextAt === 'number' && typeof latestAt === 'number' && plannedAt > latestAt;
+    const plan = isWrong ? { ...repeat, nextAt } : repeat;
+    const correction = isWrong ? writeOperations(store, keys, id, json, plan) : [];
+    return await claims.putBack(claim, [...correction, ...waitOperations(store, keys, id, plan, timeAfter)]);
   }
 
   const later = delayOperations(store, keys, id, RETRY_MS);
@@ -185,7 +208,10 @@ export async function advanceRepeat(store: BasicStore, keys: QueueKeys, claims: 
   const rest =
     nextAt === undefined
       ? [op.delete(keys.of('jobs', id)), ...dequeueOperations(keys, id, advanced)]
-      : [op.put(keys.of('jobs', id), textOfJob(json, advanced)), ...delayOperations(store, keys, id, nextAt - nowMs)];
+      : [
+          op.put(keys.of('jobs', id), textOfJob(json, advanced)),
+          ...waitOperations(store, keys, id, advanced.repeat, timeAfter),
+        ];
   // A full store takes no run. The repeat then tries again later, and leaves its slot to jobs that free space.
   await claims.putBack(claim, later, [...adding, ...rest]);
 }

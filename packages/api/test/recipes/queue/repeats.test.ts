@@ -147,6 +147,23 @@ for (const minutes of [-5, 5]) {
   });
 }
 
+for (const action of ['claims', 'stores']) {
+  test(`a repeat goes on after a process whose clock is hours behind ${action} it`, async () => {
+    const store = testStore();
+    const behind = store.another();
+    await store.queue('q').repeat('r', EACH_MINUTE);
+    Object.assign(behind.clock, { dateMs: () => store.clock.dateMs() - 23 * HOUR_MS });
+    if (action === 'claims') recordRuns(behind.queue('q'));
+    else await behind.queue('q').repeat('r', { ...EACH_MINUTE, priority: 1 });
+    await store.clock.advance(1.5 * MINUTE_MS);
+    await behind.close();
+
+    const runs = recordRuns(store.queue('q'));
+    await store.clock.advance(3 * MINUTE_MS);
+    assert.deepEqual([runs[0], ...runs.slice(-2)], ['a1', 'a3', 'a4']);
+  });
+}
+
 test('the same plan can be stored again in a full store', async () => {
   const store = testStore({ quotaBytes: 10_000 });
   await store.queue('q').repeat('r', EACH_MINUTE);
