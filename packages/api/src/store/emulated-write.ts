@@ -85,6 +85,19 @@ function withComputedValues(
   });
 }
 
+const emulatedTtls = new WeakMap<Put, number>();
+
+/** Limits a put's `ttlMs`, but only at a server that lacks the extension. Returns the same operation. */
+export function withEmulatedTtlMax(operation: Operation, ttlMsMax: number): Operation {
+  const put = operation.requestPut;
+  if (put?.ttlMs !== undefined) emulatedTtls.set(put, Math.min(put.ttlMs, ttlMsMax));
+  return operation;
+}
+
+function ttlMsOf(put: Put): number {
+  return emulatedTtls.get(put) ?? put.ttlMs ?? 0;
+}
+
 interface ExtendedWrite {
   readonly request: MessageInit<TxnRequest>;
   /** The request's puts with a `change` or a TTL, in any branch. */
@@ -165,7 +178,7 @@ export class EmulatedWrite {
     const ran: Operation[] = [];
     const [inner] = withComputedValues([{ requestTxn: this.#request }], written.results, values, ran);
     for (const one of ran) {
-      if (plain.get(one)?.requestPut?.lease !== undefined) this.#unusedLeases.delete(one.requestPut?.ttlMs ?? 0);
+      if (plain.get(one)?.requestPut?.lease !== undefined) this.#unusedLeases.delete(ttlMsOf(one.requestPut ?? {}));
     }
     return inner?.kind === 'txn'
       ? { revision: written.revision, succeeded: inner.succeeded, results: inner.results }
@@ -200,7 +213,8 @@ export class EmulatedWrite {
    * Converts an extended put to a standard one. An increment, append or merge of an existing key keeps the key's lease.
    */
   async #toStandardPut(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
-    const { key, prevKv, ttlMs = 0 } = put;
+    const { key, prevKv } = put;
+    const ttlMs = ttlMsOf(put);
     if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
     if (ttlMs > 0 && !this.#unusedLeases.has(ttlMs)) {
       this.#unusedLeases.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.#remaining() })).id);

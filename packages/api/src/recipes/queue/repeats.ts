@@ -17,6 +17,7 @@ import { octets } from '../../common/octets.js';
 import { RECORD_BYTES_MAX } from '../../common/records.js';
 import type { KeyValue, Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
+import { withEmulatedTtlMax } from '../../store/emulated-write.js';
 import { op, when } from '../../store/operations.js';
 import type * as Cron from '../cron.js';
 import { mistakeInTimes } from '../cron-mistakes.js';
@@ -76,6 +77,11 @@ export const REPEAT_CHECKS: OptionChecks<RepeatOptions<unknown>> = {
 /** Pause in milliseconds after a worker could not add a run. */
 const RETRY_MS = 10_000;
 /**
+ * Longest delay of a repeat at etcd, in milliseconds. Each election there restarts all leases, so a weekly repeat would
+ * never run in a cluster that elects a leader every few days.
+ */
+const ETCD_DELAY_MS_MAX = 3_600_000;
+/**
  * Milliseconds from which a stored time in the future counts as the mistake of a wrong clock. A smaller mistake is
  * waited out, because its correction could run a planned time twice.
  */
@@ -111,7 +117,7 @@ function waitOperations(
   if (nextAt <= nowMs) return [op.delete(keys.of('delays', id))];
   const ownAt = timeAfter(pattern, timeZone, nowMs);
   const delayMs = Math.min(nextAt, typeof ownAt === 'number' ? ownAt : Infinity) - nowMs;
-  return delayOperations(store, keys, id, delayMs);
+  return delayOperations(store, keys, id, delayMs).map((delay) => withEmulatedTtlMax(delay, ETCD_DELAY_MS_MAX));
 }
 
 /** Returns the time of the last run, or 0 if there is none or a wrong clock has stored it. */

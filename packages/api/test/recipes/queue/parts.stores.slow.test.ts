@@ -61,5 +61,18 @@ for (const kind of STORES) {
         planned.join(),
       );
     });
+
+    test('a repeat waits an hour at a time only at etcd, whose elections restart a delay', async () => {
+      const [queue, delay] = [opened.store.queue('app/rare'), 'app/rare/delays/~repeat/r'];
+      const waitsLong = async (): Promise<boolean> => ((await opened.store.kv.ttl(delay)) ?? assert.fail()) > 3_600_000;
+      await queue.repeat('r', { pattern: '0 0 0 1 1 * 2090', value: 0 });
+      assert.equal(await waitsLong(), !kind.name.includes('etcd'));
+
+      await opened.store.kv.delete(delay);
+      void opened.other.queue('app/rare').work(() => {});
+      await waitUntil(async () => (await opened.store.kv.get(delay)) !== undefined, 'the repeat waits again');
+      assert.equal(await waitsLong(), !kind.name.includes('etcd'));
+      assert.equal((await queue.repeats())[0]?.lastAt, undefined);
+    });
   });
 }
