@@ -63,6 +63,23 @@ test('an interrupted run is retried by the next process, no matter how much late
   assert.deepEqual(all.finished, ['60/2', '660/1']);
 });
 
+for (const minutes of [[1], [1, 2, 3]]) {
+  test(`an interrupted run is not retried if only the key "last" records its end (${minutes.length} runs)`, async () => {
+    const all = new Deployment();
+    const first = all.start(20_000);
+    await all.until(65);
+    first.crash();
+    await all.until(200);
+    for (const minute of minutes) {
+      await all.store.kv.put('quorate/schedules/s/last', new Date(START + minute * MINUTE_MS).toISOString());
+    }
+    assert.equal((await all.schedule.status())?.interrupted, undefined);
+    all.start(1_000);
+    await all.until(245);
+    assert.deepEqual(all.finished, ['240/1']);
+  });
+}
+
 test('a single process retries a run after losing its lock during a stall', async () => {
   const all = new Deployment();
   const only = all.start(5_000);
