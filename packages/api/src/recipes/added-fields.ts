@@ -87,7 +87,7 @@ export function leavesOf(field: AddedField): AddedField[] {
   return inner.flatMap(([name, value]) => leavesOf({ path: [...field.path, name], value }));
 }
 
-function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
+export function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
   let holder = input as Record<string, unknown>;
   for (let at = 0; at < path.length - 1; at += 1) holder = holder[path[at] as string] as Record<string, unknown>;
   return holder;

@@ -147,7 +147,7 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
       // The callback may mutate its argument, and checkTransforms() needs the old value.
       const given = copyOf(old);
       const text = stored && textOf(stored);
-      const oldInput: unknown = text && JSON.parse(text);
+      const oldInput: unknown = JSON.parse(text ?? '{}');
       const unknownFieldsOf = trackUnknownFields(oldInput, old, given);
       const result = await change(given);
 

@@ -77,7 +77,7 @@ export class Defaults {
 
   async #defaultsAmong(unknown: readonly AddedField[], checked: Checked): Promise<AddedField[]> {
     const startedMs = Date.now();
-    const again = await spyOn(this.#run, checked.input, unknown, false);
+    const again = await spyOn(this.#run, checked.input, unknown);
     const fields = new Map(this.#acceptedAmong(unknown, checked, again).map((field) => [field, leavesOf(field)]));
 
     // A *doubtful* leaf is not yet proven to be a default.

@@ -10,13 +10,8 @@ export interface SpiedRun {
   readonly hasListed: boolean;
 }
 
-/** Runs the schema with a proxy for each object that lacks fields. With `supplies`, it gets those that it asks for. */
-export async function spyOn(
-  run: RunSchema,
-  input: unknown,
-  missing: readonly AddedField[],
-  supplies: boolean,
-): Promise<SpiedRun> {
+/** Runs the schema with a proxy for each object that lacks fields. */
+export async function spyOn(run: RunSchema, input: unknown, missing: readonly AddedField[]): Promise<SpiedRun> {
   const asked = new Set<AddedField>();
   let hasListed = false;
 
@@ -33,20 +28,19 @@ export async function spyOn(
     for (const [name, below] of inner) holder[name] = wrap(holder[name], below, depth + 1);
     if (own.length === 0) return holder;
 
-    // The proxy lists none of the missing fields, so that a loose schema does not pass them on.
-    const ask = (name: string | symbol): PropertyDescriptor | undefined => {
+    const ask = (name: string | symbol): Record<string | symbol, unknown> => {
       const field = own.find((one) => nameOf(one) === name);
       if (field !== undefined) asked.add(field);
-      return field && supplies ? { value: copyOfJson(field.value), configurable: true } : undefined;
+      return holder;
     };
     return new Proxy(holder, {
-      get: (_, name) => (name in holder ? holder[name] : ask(name)?.value),
+      get: (_, name) => ask(name)[name],
       ownKeys: () => {
         hasListed = true;
         return Reflect.ownKeys(holder);
       },
-      has: (_, name) => name in holder || ask(name) !== undefined,
-      getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(holder, name) ?? ask(name),
+      has: (_, name) => name in ask(name),
+      getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(ask(name), name),
     });
   };
 

@@ -309,14 +309,30 @@ test('a write stores no secret if its vault fails in one run', async () => {
 });
 
 test('update() stores no decrypted field that its callback has copied', async () => {
-  for (const object of [z.object, z.looseObject]) {
-    const item = object({ box: z.string(), n: n.default(0) }).transform((old) => ({ ...old, plain: atob(old.box) }));
-    const list = ['a', 'b'].map((secret) => ({ box: btoa(secret) }));
-    for (const schema of [z.array(item), undeclared(z.array(item))]) {
-      const result = await updated(schema, list, (old) => (old as object[]).toReversed());
-      assert.deepEqual(result, list.map((one) => ({ ...one, n: 0 })).toReversed());
-    }
+  const item = z.object({ box: z.string(), n: n.default(0) }).transform((old) => ({ ...old, plain: atob(old.box) }));
+  const list = ['a', 'b'].map((secret) => ({ box: btoa(secret) }));
+  for (const schema of bothKinds(z.array(item))) {
+    const result = await updated(schema, list, (old) => (old as object[]).toReversed());
+    assert.deepEqual(result, list.map((one) => ({ ...one, n: 0 })).toReversed());
   }
+
+  const [box, defaulted] = [btoa('a'), z.object({ login: item.prefault({ box: btoa('a') }) })];
+  assert.deepEqual(await updated(defaulted, {}, (old) => old), { login: { box, n: 0 } });
+  await using store = testStore();
+  await store.value('v', item, { initial: item.parse({ box }) }).update((old) => old);
+  assert.deepEqual(await store.value('v').json().get(), { box, n: 0 });
+});
+
+test("update() keeps the caller's data that looks like a computed field", async () => {
+  const passing = z.object({ payload: z.unknown() }).transform((old) => ({ ...old, status: 'new' }));
+  const record = { payload: { status: 'new' } };
+  assert.deepEqual(await updated(passing, record, (old) => old), record);
+
+  const migrating = z.preprocess(
+    (given: { v?: number; cents: number }) => (given.v ? { ...given } : { v: 2, cents: given.cents * 100 }),
+    z.object({ v: n, cents: n }),
+  );
+  assert.deepEqual(await updated(migrating, { cents: 5 }, (old) => old), { v: 2, cents: 500 });
 });
 
 test('update() stores a computed field that the schema accepts as input', async () => {
