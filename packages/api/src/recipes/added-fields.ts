@@ -7,6 +7,7 @@ import { type Path, valueAt } from './double-transform.js';
 
 export interface AddedField {
   readonly path: Path;
+  /** Undefined removes the field. */
   readonly value: unknown;
 }
 
@@ -71,13 +72,12 @@ export function withFields(input: unknown, fields: readonly AddedField[]): unkno
 
 export function setFields(input: unknown, fields: readonly AddedField[]): void {
   for (const field of fields) {
+    const [holder, name] = [valueAt(input, field.path.slice(0, -1)), nameOf(field)];
     // An assignment to `__proto__` would set the prototype.
-    if (nameOf(field) !== '__proto__') holderOf(input, field)[nameOf(field)] = copyOfJson(field.value);
+    if (!isContainer(holder) || name === '__proto__') continue;
+    if (field.value === undefined) delete holder[name];
+    else holder[name] = copyOfJson(field.value);
   }
-}
-
-export function removeFields(input: unknown, fields: readonly AddedField[]): void {
-  for (const field of fields) delete holderOf(input, field)[nameOf(field)];
 }
 
 /** Returns the values inside a field that have no fields themselves. */
@@ -85,12 +85,6 @@ export function leavesOf(field: AddedField): AddedField[] {
   const inner = isContainer(field.value) ? Object.entries(field.value) : [];
   if (inner.length === 0) return [field];
   return inner.flatMap(([name, value]) => leavesOf({ path: [...field.path, name], value }));
-}
-
-export function holderOf(input: unknown, { path }: AddedField): Record<string, unknown> {
-  let holder = input as Record<string, unknown>;
-  for (let at = 0; at < path.length - 1; at += 1) holder = holder[path[at] as string] as Record<string, unknown>;
-  return holder;
 }
 
 export function nameOf({ path }: AddedField): string {

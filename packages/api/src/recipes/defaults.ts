@@ -18,7 +18,6 @@ import {
   leavesOf,
   REFUSED,
   type RunSchema,
-  removeFields,
   withFields,
 } from './added-fields.js';
 import { valueAt } from './double-transform.js';
@@ -181,9 +180,7 @@ function without(fields: ReadonlyMap<AddedField, AddedField[]>, removed: Readonl
     const lost = leaves.filter((leaf) => removed.has(leaf));
     if (lost.length === 0) return [field];
     if (lost.length === leaves.length) return [];
-    const value = copyOfJson(field.value);
-    const inner = lost.map((leaf) => ({ ...leaf, path: leaf.path.slice(field.path.length) }));
-    removeFields(value, inner);
-    return [{ path: field.path, value }];
+    const removals = lost.map(({ path }) => ({ path: path.slice(field.path.length), value: undefined }));
+    return [{ path: field.path, value: withFields(field.value, removals) }];
   });
 }

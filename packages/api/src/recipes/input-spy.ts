@@ -6,12 +6,12 @@ export interface SpiedRun {
   readonly output: unknown;
   readonly isAsync: boolean;
   readonly asked: ReadonlySet<AddedField>;
-  /** Whether the schema has listed the names of an object that lacks fields. It may then ask a copy instead. */
+  /** Whether the schema has listed the names of an object with such fields. It may then ask a copy instead. */
   readonly hasListed: boolean;
 }
 
-/** Runs the schema with a proxy for each object that lacks fields. */
-export async function spyOn(run: RunSchema, input: unknown, missing: readonly AddedField[]): Promise<SpiedRun> {
+/** Runs the schema with a proxy for each object that has or lacks one of the fields. */
+export async function spyOn(run: RunSchema, input: unknown, watched: readonly AddedField[]): Promise<SpiedRun> {
   const asked = new Set<AddedField>();
   let hasListed = false;
 
@@ -44,7 +44,7 @@ export async function spyOn(run: RunSchema, input: unknown, missing: readonly Ad
     });
   };
 
-  const running = run(wrap(copyOfJson(input), missing, 0));
+  const running = run(wrap(copyOfJson(input), watched, 0));
   const isAsync = running instanceof Promise;
   const output = isAsync ? await running : running;
   if (output !== REFUSED) return { output, isAsync, asked, hasListed };

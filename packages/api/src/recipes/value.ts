@@ -132,7 +132,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * - `change` receives the schema's output type but must return its input type, so `change` must undo any transforms.
    * - Stored fields that the schema does not know are kept. An item of an array keeps them if `change` returns that
    *   item, or spreads it into a new one.
-   * - A field that the schema computes, and does not accept as input, is not stored even if `change` returns it.
+   * - A field that the schema computes, and does not accept as input, is left out if `change` copies it from `old`.
    *
    * With the `once` option:
    * - update() returns the key's current value instead of the written value, unless that read fails.

@@ -318,6 +318,8 @@ test('update() stores no decrypted field that its callback has copied', async ()
 
   const [box, defaulted] = [btoa('a'), z.object({ login: item.prefault({ box: btoa('a') }) })];
   assert.deepEqual(await updated(defaulted, {}, (old) => old), { login: { box, n: 0 } });
+  const optional = z.object({ box: z.string().optional() }).transform((old) => ({ plain: old.box && atob(old.box) }));
+  assert.deepEqual(await updated(optional, { box }, (old) => ({ ...old, box: undefined })), {});
   await using store = testStore();
   await store.value('v', item, { initial: item.parse({ box }) }).update((old) => old);
   assert.deepEqual(await store.value('v').json().get(), { box, n: 0 });
@@ -325,14 +327,23 @@ test('update() stores no decrypted field that its callback has copied', async ()
 
 test("update() keeps the caller's data that looks like a computed field", async () => {
   const passing = z.object({ payload: z.unknown() }).transform((old) => ({ ...old, status: 'new' }));
-  const record = { payload: { status: 'new' } };
-  assert.deepEqual(await updated(passing, record, (old) => old), record);
+  const payload = { status: 'new' };
+  assert.deepEqual(((await updated(passing, { payload }, (old) => old)) as { payload: object }).payload, payload);
 
   const migrating = z.preprocess(
     (given: { v?: number; cents: number }) => (given.v ? { ...given } : { v: 2, cents: given.cents * 100 }),
     z.object({ v: n, cents: n }),
   );
   assert.deepEqual(await updated(migrating, { cents: 5 }, (old) => old), { v: 2, cents: 500 });
+
+  const assigning = z.preprocess(
+    (given: object) => Object.assign(given, { slug: 'a' }),
+    z.object({ slug: z.string(), tags: z.array(z.string()).default([]) }),
+  );
+  const tagged = await updated(assigning, {}, (old) => ({ ...old, tags: ['vip'] }));
+  assert.deepEqual(tagged, { slug: 'a', tags: ['vip'] });
+  const marking = z.any().transform((given) => ('v' in given ? given : { v: 2, cents: given.cents * 100 }));
+  assert.deepEqual(await updated(marking, { cents: 5 }, (old) => old), { v: 2, cents: 500 });
 });
 
 test('update() stores a computed field that the schema accepts as input', async () => {

@@ -95,12 +95,12 @@ test('update() fails if the schema would transform an already transformed field 
   assert.deepEqual(converted, { ...stored, n: 1 });
 });
 
-test('update() preserves defaults and unknown fields, and stores no field that the schema computes', async () => {
+test('update() preserves defaults and unknown fields, and leaves out a field that the schema can compute', async () => {
   let reads = 0;
   const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
     [z.object({ n, d: n.default(7) }), { d: 7 }],
     [z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n })), {}],
-    [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), {}],
+    [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), { read: 0 }],
     [z.looseObject({ n }), {}],
   ];
   for (const [schema, others] of cases) {
