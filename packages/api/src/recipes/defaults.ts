@@ -119,10 +119,11 @@ export class Defaults {
     fields: readonly AddedField[],
     { input }: Checked,
     { asked, hasListed, isAsync }: SpiedRun,
-  ): AddedField[] {
+  ): readonly AddedField[] {
     const accepted = fields.filter((field) => asked.has(field) || this.#isDeclared(field));
+    if (!hasListed) return accepted;
     // An async schema gets no wrong value. If it throws because of one, Zod causes an unhandled rejection.
-    if (!hasListed || isAsync) return accepted;
+    if (isAsync) return this.#declared === null ? fields : accepted;
 
     for (const named of byName(fields.filter((field) => !asked.has(field) && !this.#isDeclared(field)))) {
       const wrong = named.map(({ path }) => ({ path, value: '?' }));

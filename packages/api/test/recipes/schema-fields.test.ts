@@ -371,7 +371,8 @@ test('a schema that declares nothing stores its random defaults and times, and n
     inner: z.object({ id: random, role: z.string().default('user') }).prefault({}),
   };
   const record = z.object({ ...changing, hash: z.string(), role: z.string().default('user') });
-  for (const schema of [record, z.preprocess(shallowCopy, record), record.refine(async () => true)].map(undeclared)) {
+  const schemas = [record, z.preprocess(shallowCopy, record)].flatMap((one) => [one, one.refine(async () => true)]);
+  for (const schema of schemas.map(undeclared)) {
     for (let write = 0; write < 6; write++) {
       assert.deepEqual(await namesOf(schema, { hash }), [...Object.keys(changing), 'hash'].toSorted());
     }
