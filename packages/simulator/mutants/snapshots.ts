@@ -226,7 +226,7 @@ export const snapshots: readonly Mutant[] = [
       inReplica(
         'replica',
         'this.#outbox.sendReady(ready, this.#nowTick);',
-        'if (ready.snapshot !== undefined) this.#outbox.sendReady(ready, this.#nowTick);',
+        'ready.snapshot !== undefined && this.#outbox.sendReady(ready, this.#nowTick);',
       ),
       inReplica(
         'replica',
