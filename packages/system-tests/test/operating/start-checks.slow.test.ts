@@ -148,15 +148,19 @@ test('restoring from a bucket succeeds with a warning if the local emergency bac
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
   const flags = [`--backup-url=${url}`, '--backup-key-file=none', '--restore=if-empty'];
-  const { ended } = await start('data', ...flags);
+  const first = await start('data', ...flags);
+  // The put must be the last entry, and a new member first writes some of its own.
+  await waitUntil(() => first.text.includes('backup-full'), 'the bucket has a backup');
   await quorate(['put', 'order', 'paid', '-e', address]);
   const dryRun = () => quorate(['backup', 'restore', '--revision', '2', '--dry-run'], { QUORATE_BACKUP_URL: url });
   await waitUntil(async () => (await dryRun()).code === 0, 'the put is in the bucket');
   rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
-  await ended;
+  await first.ended;
   assert.match(readdirSync(cwd).join(), /rescued/);
-  assert.match((await start('data', ...flags)).text, /a rescued backup lies beside/);
-  assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
+  const restored = await start('data', ...flags);
+  assert.match(restored.text, /a rescued backup lies beside/);
+  const { out, err } = await quorate(['get', 'order', '-e', address]);
+  assert.equal(out.trim(), 'paid', `${err}\n${restored.text}`);
 });
 
 test('restoring from a bucket is refused if the local emergency backup contains newer data', async (t) => {
