@@ -39,7 +39,8 @@ browserTest(
     await shows(page, 'Leases');
     await page.reload();
     await page.getByRole('navigation', { name: 'Pages' }).getByText('visitor').waitFor();
-    await page.getByRole('button', { name: 'Log out' }).click();
+    // The form can appear before the logout reloads the page, and a script that runs during the reload fails.
+    await Promise.all([page.waitForEvent('load'), page.getByRole('button', { name: 'Log out' }).click()]);
     await page.getByRole('heading', { name: 'Log in' }).waitFor();
     assert.doesNotMatch(await page.evaluate<string>('JSON.stringify([sessionStorage, localStorage])'), /token/);
   },
