@@ -6,6 +6,7 @@ export { BoundedEntries, checkBytesMax } from './recipes/bounded-entries.js';
 export { parseParticipant } from './recipes/participant.js';
 export {
   type CopiedKey,
+  delayPutOf,
   dueMsOf,
   groupPrefixOf,
   inGroupOrder,

@@ -2,7 +2,7 @@
  * Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key.
  */
 
-import { ttlMsUntil } from '@quorate/api/internal';
+import { delayPutOf } from '@quorate/api/internal';
 import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
@@ -136,7 +136,7 @@ function isUnchanged({ key, modRevision }: UndoWrite): Condition {
 }
 
 function operationOf({ kind, key, value, dueMs }: UndoWrite): Operation {
-  if (dueMs > 0) return op.put(key, value, { ttlMs: ttlMsUntil(dueMs) });
+  if (dueMs > 0) return delayPutOf(key, value, dueMs);
   return kind === 'delete' ? op.delete(key) : op.put(key, value);
 }
 

@@ -226,3 +226,21 @@ test("a full etcd gets etcd's remedy, and an undo from a file allows a compactio
   const { err } = await undo('night.db', ['--only-missing', '--yes']);
   assert.match(err, /raise its --quota-backend-bytes, and run `etcdctl alarm disarm`\. 0 of 1/);
 });
+
+test('a repeat that comes back at etcd waits an hour at a time', { skip: skipWithoutEtcd() }, async (t) => {
+  const etcd = await EtcdServers.start({ command: ['etcd'] });
+  t.after(() => etcd.stop());
+  const [endpoint, file] = [etcd.endpoints.join(), folder(t)('night.db')];
+  const store = await connect(endpoint);
+  t.after(() => store.close());
+  const queue = store.queue('app/mail');
+  await queue.repeat('rare', { pattern: '0 0 0 1 1 * 2090', value: 0 });
+  await queue.add(0, { id: 'later', delayMs: 86_400_000 });
+  await promisify(execFile)('etcdctl', ['--endpoints', endpoint, 'snapshot', 'save', file]);
+  await queue.destroy();
+
+  const { code, err } = await quorate(['undo', '--prefix', 'app/', '--from', file, '--yes', '-e', endpoint]);
+  assert.equal(code, 0, err);
+  const hoursOf = async (id: string) => Math.round(((await store.kv.ttl(`app/mail/delays/${id}`)) ?? 0) / 3_600_000);
+  assert.deepEqual([await hoursOf('~repeat/rare'), await hoursOf('later')], [1, 24]);
+});

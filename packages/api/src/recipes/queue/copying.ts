@@ -8,6 +8,10 @@
  * A copy does not keep the order of ungrouped or failed jobs. Jobs that come back follow those that their group still
  * has.
  */
+import type { Operation } from '../../store/backend.js';
+import { op } from '../../store/operations.js';
+import { REPEAT_IDS } from './keys.js';
+import { limitRepeatDelay } from './repeats.js';
 
 const GROUPS = '/.queue/groups/';
 /** Maximum digits of a position key's value. */
@@ -68,4 +72,10 @@ export function dueMsOf(past: {
 /** Returns the TTL of a delay that is written now. The due time may have passed meanwhile. */
 export function ttlMsUntil(dueMs: number): number {
   return Math.max(1, dueMs - Date.now());
+}
+
+/** Returns the put that brings a deleted delay back. */
+export function delayPutOf(key: Buffer, value: Uint8Array, dueMs: number): Operation {
+  const put = op.put(key, value, { ttlMs: ttlMsUntil(dueMs) });
+  return key.includes(`/delays/${REPEAT_IDS}`) ? limitRepeatDelay(put) : put;
 }

@@ -117,7 +117,12 @@ function waitOperations(
   if (nextAt <= nowMs) return [op.delete(keys.of('delays', id))];
   const ownAt = timeAfter(pattern, timeZone, nowMs);
   const delayMs = Math.min(nextAt, typeof ownAt === 'number' ? ownAt : Infinity) - nowMs;
-  return delayOperations(store, keys, id, delayMs).map((delay) => withEmulatedTtlMax(delay, ETCD_DELAY_MS_MAX));
+  return delayOperations(store, keys, id, delayMs).map(limitRepeatDelay);
+}
+
+/** Limits the put of a repeat's delay, but only at etcd. Returns the same operation. */
+export function limitRepeatDelay(delay: Operation): Operation {
+  return withEmulatedTtlMax(delay, ETCD_DELAY_MS_MAX);
 }
 
 /** Returns the time of the last run, or 0 if there is none or a wrong clock has stored it. */
