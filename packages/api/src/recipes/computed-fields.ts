@@ -9,9 +9,9 @@ import { missingFields } from './missing-fields.js';
  */
 export async function removeComputedFields(run: RunSchema, old: Checked, next: Checked): Promise<void> {
   // A field counts at any path, because the callback may move an object.
-  const added = new Set(missingFields(old).flatMap(withInnerFields).map(identityOf));
+  const added = new Set(missingFields(old).flatMap(withInnerFields).map(nameAndValueOf));
   if (added.size === 0) return;
-  const copied = fieldsInside({ path: [], value: next.input }).filter((field) => added.has(identityOf(field)));
+  const copied = fieldsInside({ path: [], value: next.input }).filter((field) => added.has(nameAndValueOf(field)));
   if (copied.length === 0) return;
 
   const { asked, hasListed } = await spyOn(run, next.input, copied);
@@ -32,6 +32,6 @@ function withInnerFields(field: AddedField): AddedField[] {
   return [field, ...fieldsInside(field)];
 }
 
-function identityOf(field: AddedField): string {
+function nameAndValueOf(field: AddedField): string {
   return isContainer(field.value) ? nameOf(field) : `${nameOf(field)}=${String(field.value)}`;
 }
