@@ -106,7 +106,7 @@ export function differsAt({ path }: AddedField, first: unknown, second: unknown)
   return differences(valueAt(first, path), valueAt(second, path)) > 0;
 }
 
-/** Deeper outputs count as different, because a transform may return a cycle. */
+/** Deeper outputs are compared as JSON, because a transform may return a cycle. */
 const DEPTH_MAX = 100;
 const ENDLESS = Number.POSITIVE_INFINITY;
 
@@ -117,7 +117,7 @@ export function differences(first: unknown, second: unknown, repeated: unknown =
   const other = contentOf(second);
   const again = repeated === first ? one : contentOf(repeated);
   if (!isContainer(one) || !isContainer(other)) return Object.is(one, other) || differences(one, again) > 0 ? 0 : 1;
-  if (depth === DEPTH_MAX) return ENDLESS;
+  if (depth === DEPTH_MAX) return haveSameJson(one, other) ? 0 : ENDLESS;
 
   const repeats = isContainer(again) ? again : one;
   let count = 0;
@@ -134,6 +134,14 @@ export function differences(first: unknown, second: unknown, repeated: unknown =
   }
   for (const name in other) if (!(name in one) && other[name] !== undefined) count += 1;
   return count;
+}
+
+function haveSameJson(one: unknown, other: unknown): boolean {
+  try {
+    return JSON.stringify(one) === JSON.stringify(other);
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the state of a Date, a Map or a similar object, which has no fields to compare. */

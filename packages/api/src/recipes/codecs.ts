@@ -97,13 +97,14 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
 }
 
 function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
+  const validate = validatorOf(schema);
   const check = async (value: unknown): Promise<Output> => {
-    const result = await schema['~standard'].validate(value);
+    const result = await validate(value);
     if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
     return result.value;
   };
 
-  const run = runnerOf(schema);
+  const run = runnerOf(validate);
   const defaults = new Defaults(run, () => declaredDefaultsOf(schema['~standard']));
   // A schema may change its input.
   const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
@@ -174,10 +175,33 @@ function outputOf(result: SchemaResult<unknown>): unknown {
   return result.issues === undefined ? result.value : REFUSED;
 }
 
-function runnerOf(schema: Schema<unknown, unknown>): RunSchema {
+type Validate<Output> = Schema<unknown, Output>['~standard']['validate'];
+
+interface ZodSchema<Output> {
+  safeParseAsync(value: unknown): Promise<{ readonly data: Output; readonly error?: { readonly issues: Issue[] } }>;
+}
+
+/**
+ * Zod's validate() starts an async schema twice, and drops the first promise. A transform that throws then ends the
+ * process with an unhandled rejection, so a schema of Zod that has been async once gets safeParseAsync().
+ */
+function validatorOf<Output>(schema: Schema<unknown, Output>): Validate<Output> {
+  const zod = schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema && (schema as ZodSchema<Output>);
+  let isAsync = false;
+  return (value) => {
+    if (zod && isAsync) {
+      return zod.safeParseAsync(value).then(({ data, error }) => (error ? { issues: error.issues } : { value: data }));
+    }
+    const result = schema['~standard'].validate(value);
+    isAsync = 'then' in result;
+    return result;
+  };
+}
+
+function runnerOf(validate: Validate<unknown>): RunSchema {
   return (value) => {
     try {
-      const result = schema['~standard'].validate(value);
+      const result = validate(value);
       return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);
     } catch {
       return REFUSED;

@@ -4,20 +4,25 @@ import { spyOn } from './input-spy.js';
 import { missingFields } from './missing-fields.js';
 
 /**
- * Removes from the input of `next` the fields that the schema has added to `old`, and never asks its input for. As for
- * any change of a write, a read must return the same value afterwards.
+ * Removes from the input of `next` each field that only the output of `old` has, if the schema reads the field's object
+ * but never the field. As for any change of a write, a read must return the same value afterwards.
  */
 export async function removeComputedFields(run: RunSchema, old: Checked, next: Checked): Promise<void> {
   // A field counts at any path, because the callback may move an object.
-  const added = new Set(missingFields(old).flatMap(withInnerFields).map(nameAndValueOf));
+  const added = new Set(missingFields(old).flatMap(withInnerFields).map(labelOf));
   if (added.size === 0) return;
-  const copied = fieldsInside({ path: [], value: next.input }).filter((field) => added.has(nameAndValueOf(field)));
+  const addedAmong = (value: unknown): AddedField[] =>
+    fieldsInside({ path: [], value }).filter((field) => added.has(labelOf(field)));
+  // A transform may only have moved a stored field.
+  const stored = new Set(addedAmong(old.input).map(textOf));
+  const copied = addedAmong(next.input).filter((field) => stored.size === 0 || !stored.has(textOf(field)));
   if (copied.length === 0) return;
 
-  const { asked, hasListed } = await spyOn(run, next.input, copied);
+  const { asked, opened, hasListed } = await spyOn(run, next.input, copied);
   // A schema that copies its input may ask the copy.
   if (hasListed) return;
-  const removals = copied.filter((field) => !asked.has(field)).map(({ path }) => ({ path, value: undefined }));
+  const ignored = copied.filter((field) => opened.has(field) && !asked.has(field));
+  const removals = ignored.map(({ path }) => ({ path, value: undefined }));
   await addFields(run, next, removals);
 }
 
@@ -32,6 +37,11 @@ function withInnerFields(field: AddedField): AddedField[] {
   return [field, ...fieldsInside(field)];
 }
 
-function nameAndValueOf(field: AddedField): string {
-  return isContainer(field.value) ? nameOf(field) : `${nameOf(field)}=${String(field.value)}`;
+/** An object counts by its name alone, because the callback may change a field of it. */
+function labelOf(field: AddedField): string {
+  return isContainer(field.value) ? nameOf(field) : textOf(field);
+}
+
+function textOf(field: AddedField): string {
+  return `${nameOf(field)}=${JSON.stringify(field.value)}`;
 }

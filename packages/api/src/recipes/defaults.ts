@@ -122,7 +122,7 @@ export class Defaults {
   ): readonly AddedField[] {
     const accepted = fields.filter((field) => asked.has(field) || this.#isDeclared(field));
     if (!hasListed) return accepted;
-    // An async schema gets no wrong value. If it throws because of one, Zod causes an unhandled rejection.
+    // An async schema gets no wrong value, because it may pass that value to a service.
     if (isAsync) return this.#declared === null ? fields : accepted;
 
     for (const named of byName(fields.filter((field) => !asked.has(field) && !this.#isDeclared(field)))) {

@@ -6,6 +6,8 @@ export interface SpiedRun {
   readonly output: unknown;
   readonly isAsync: boolean;
   readonly asked: ReadonlySet<AddedField>;
+  /** The fields whose object the schema has asked for any name. It passes other objects on as they are. */
+  readonly opened: ReadonlySet<AddedField>;
   /** Whether the schema has listed the names of an object with such fields. It may then ask a copy instead. */
   readonly hasListed: boolean;
 }
@@ -13,6 +15,7 @@ export interface SpiedRun {
 /** Runs the schema with a proxy for each object that has or lacks one of the fields. */
 export async function spyOn(run: RunSchema, input: unknown, watched: readonly AddedField[]): Promise<SpiedRun> {
   const asked = new Set<AddedField>();
+  const opened = new Set<AddedField>();
   let hasListed = false;
 
   const wrap = (object: unknown, fields: readonly AddedField[], depth: number): object => {
@@ -31,6 +34,8 @@ export async function spyOn(run: RunSchema, input: unknown, watched: readonly Ad
     const ask = (name: string | symbol): Record<string | symbol, unknown> => {
       const field = own.find((one) => nameOf(one) === name);
       if (field !== undefined) asked.add(field);
+      // A library looks for `then` or `constructor` in any value, to learn its type.
+      if (!(name in Promise.prototype) && !opened.has(own[0] as AddedField)) for (const one of own) opened.add(one);
       return holder;
     };
     return new Proxy(holder, {
@@ -47,7 +52,7 @@ export async function spyOn(run: RunSchema, input: unknown, watched: readonly Ad
   const running = run(wrap(copyOfJson(input), watched, 0));
   const isAsync = running instanceof Promise;
   const output = isAsync ? await running : running;
-  if (output !== REFUSED) return { output, isAsync, asked, hasListed };
+  if (output !== REFUSED) return { output, isAsync, asked, opened, hasListed };
   // structuredClone() refuses a proxy.
-  return { output: await run(copyOfJson(input)), isAsync, asked, hasListed: true };
+  return { output: await run(copyOfJson(input)), isAsync, asked, opened, hasListed: true };
 }

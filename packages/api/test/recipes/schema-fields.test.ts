@@ -346,6 +346,49 @@ test("update() keeps the caller's data that looks like a computed field", async 
   assert.deepEqual(await updated(marking, { cents: 5 }, (old) => old), { v: 2, cents: 500 });
 });
 
+test('update() keeps the data in a field that the schema passes on, and hides for now', async () => {
+  const base = { host: 'db', pool: { size: 5 } };
+  for (const config of [z.unknown(), z.custom((given) => 'host' in (given as object))]) {
+    const schema = z
+      .object({ base: config, override: z.unknown().optional() })
+      .transform((given) => ({ config: given.override ?? given.base }));
+    const result = await updated(schema, { base }, (old) => ({ base: old.config, override: { isDown: true } }));
+    assert.deepEqual(result, { base, override: { isDown: true } });
+  }
+
+  const hiding = z.object({ n, body: z.unknown() }).transform((given) => ({ n: given.n, links: ['/self'] }));
+  const body = { links: ['/new'] };
+  assert.deepEqual(await updated(hiding, { n: 1, body: {} }, (old) => ({ ...old, body })), { n: 1, body });
+});
+
+test('the runs of an update do not grow with a computed index', async () => {
+  const runsFor = async (length: number): Promise<number> => {
+    let runs = 0;
+    const schema = z
+      .object({ items: z.array(z.object({ id: z.string(), data: z.unknown() })) })
+      .transform((given) => ({ ...given, byId: Object.fromEntries(given.items.map((item) => [item.id, item])) }))
+      .refine(() => ++runs);
+    const items = Array.from({ length }, (_, x) => ({ id: `id${x}`, data: { x } }));
+    assert.deepEqual(await updated(schema, { items }, (old) => ({ ...old })), { items });
+    return runs;
+  };
+  assert.equal(await runsFor(100), await runsFor(2));
+});
+
+test('update() stores no computed field beside deeply nested JSON', async () => {
+  const schema = z.object({ doc: z.unknown() }).transform((given) => ({ ...given, secret: 'plain' }));
+  const doc = JSON.parse(`${'['.repeat(300)}${']'.repeat(300)}`);
+  assert.deepEqual(await updated(schema, { doc }, (old) => ({ ...old })), { doc });
+});
+
+test('an async schema that clones its input causes no unhandled rejection', async () => {
+  const cloning = z.preprocess(async (given) => structuredClone(given), z.object({ n, key: random }));
+  assert.deepEqual(await namesOf(cloning, { n: 1 }), ['key', 'n']);
+
+  const labelled = cloning.transform((given) => ({ ...given, label: 'computed' }));
+  assert.equal(((await updated(labelled, { n: 1 }, (old) => ({ ...old, n: 2 }))) as { n: number }).n, 2);
+});
+
 test('update() stores a computed field that the schema accepts as input', async () => {
   const passing = z.looseObject({}).transform((old) => ({ slug: 'computed', ...old }));
   assert.deepEqual(await updated(passing, {}, () => ({ slug: 'mine' })), { slug: 'mine' });
