@@ -149,8 +149,10 @@ test('restoring from a bucket succeeds with a warning if the local emergency bac
   const url = `file://${cwd}/bucket`;
   const flags = [`--backup-url=${url}`, '--backup-key-file=none', '--restore=if-empty'];
   const first = await start('data', ...flags);
-  // The put must be the last entry, and a new member first writes some of its own.
-  await waitUntil(() => first.text.includes('backup-full'), 'the bucket has a backup');
+  // The put must be the last entry. A new member's own entries end with the bucket's generation number, which follows
+  // the full backup, and so makes the first log file.
+  const uploaded = () => readdirSync(path.join(cwd, 'bucket'), { recursive: true }).join();
+  await waitUntil(() => uploaded().includes(`${path.sep}log${path.sep}`), 'the bucket has a log file');
   await quorate(['put', 'order', 'paid', '-e', address]);
   const dryRun = () => quorate(['backup', 'restore', '--revision', '2', '--dry-run'], { QUORATE_BACKUP_URL: url });
   await waitUntil(async () => (await dryRun()).code === 0, 'the put is in the bucket');
