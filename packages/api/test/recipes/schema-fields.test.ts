@@ -362,7 +362,8 @@ test('update() keeps the data in a field that the schema passes on, and hides fo
 });
 
 test('the runs of an update do not grow with a computed index', async () => {
-  const runsFor = async (length: number): Promise<number> => {
+  const counts: number[] = [];
+  for (const length of [2, 100]) {
     let runs = 0;
     const schema = z
       .object({ items: z.array(z.object({ id: z.string(), data: z.unknown() })) })
@@ -370,9 +371,14 @@ test('the runs of an update do not grow with a computed index', async () => {
       .refine(() => ++runs);
     const items = Array.from({ length }, (_, x) => ({ id: `id${x}`, data: { x } }));
     assert.deepEqual(await updated(schema, { items }, (old) => ({ ...old })), { items });
-    return runs;
-  };
-  assert.equal(await runsFor(100), await runsFor(2));
+    counts.push(runs);
+  }
+  assert.equal(counts[1], counts[0]);
+});
+
+test('update() removes a stored computed field that its callback returns as undefined', async () => {
+  const schema = z.object({ n }).transform((given) => ({ ...given, key: Buffer.from('computed') }));
+  assert.deepEqual(await updated(schema, { n: 1, key: 'earlier' }, (old) => ({ ...old, key: undefined })), { n: 1 });
 });
 
 test('update() stores no computed field beside deeply nested JSON', async () => {
