@@ -97,14 +97,17 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
 }
 
 function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
-  const validate = validatorOf(schema);
+  let isAsync = false;
   const check = async (value: unknown): Promise<Output> => {
-    const result = await validate(value);
+    const running = schema['~standard'].validate(value);
+    const result = await running;
     if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
+    // Only a valid value counts, because Zod also returns a promise if a synchronous transform throws.
+    isAsync = 'then' in running;
     return result.value;
   };
 
-  const run = runnerOf(validate);
+  const run = runnerOf(schema, () => isAsync);
   const defaults = new Defaults(run, () => declaredDefaultsOf(schema['~standard']));
   // A schema may change its input.
   const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
@@ -175,33 +178,25 @@ function outputOf(result: SchemaResult<unknown>): unknown {
   return result.issues === undefined ? result.value : REFUSED;
 }
 
-type Validate<Output> = Schema<unknown, Output>['~standard']['validate'];
-
-interface ZodSchema<Output> {
-  safeParseAsync(value: unknown): Promise<{ readonly data: Output; readonly error?: { readonly issues: Issue[] } }>;
+interface ZodSchema {
+  safeParseAsync(value: unknown): Promise<{ readonly success: boolean; readonly data?: unknown }>;
 }
 
 /**
- * Zod's validate() starts an async schema twice, and drops the first promise. A transform that throws then ends the
- * process with an unhandled rejection, so a schema of Zod that has been async once gets safeParseAsync().
+ * Zod's validate() starts an async schema twice, and drops the first promise. A transform that throws in a trial would
+ * then end the process with an unhandled rejection, so such trials use safeParseAsync().
  */
-function validatorOf<Output>(schema: Schema<unknown, Output>): Validate<Output> {
-  const zod = schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema && (schema as ZodSchema<Output>);
-  let isAsync = false;
+function runnerOf(schema: Schema<unknown, unknown>, isAsync: () => boolean): RunSchema {
+  const zod = schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema && (schema as ZodSchema);
   return (value) => {
-    if (zod && isAsync) {
-      return zod.safeParseAsync(value).then(({ data, error }) => (error ? { issues: error.issues } : { value: data }));
+    if (zod && isAsync()) {
+      return zod.safeParseAsync(value).then(
+        ({ success, data }) => (success ? data : REFUSED),
+        () => REFUSED,
+      );
     }
-    const result = schema['~standard'].validate(value);
-    isAsync = 'then' in result;
-    return result;
-  };
-}
-
-function runnerOf(validate: Validate<unknown>): RunSchema {
-  return (value) => {
     try {
-      const result = validate(value);
+      const result = schema['~standard'].validate(value);
       return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);
     } catch {
       return REFUSED;

@@ -395,6 +395,25 @@ test('an async schema that clones its input causes no unhandled rejection', asyn
   assert.equal(((await updated(labelled, { n: 1 }, (old) => ({ ...old, n: 2 }))) as { n: number }).n, 2);
 });
 
+test('a write stores its defaults after a transform has thrown in another', async () => {
+  const key = z
+    .string()
+    .optional()
+    .transform((given) => given ?? randomUUID());
+  const schema = z.preprocess(shallowCopy, z.object({ url: z.string().transform((text) => new URL(text).href), key }));
+  await assert.rejects(stored(schema, { url: 'none' }));
+  assert.deepEqual(await namesOf(schema, { url: 'http://a/' }), ['key', 'url']);
+});
+
+test('an async check around a schema of Zod runs at each write', async () => {
+  const inner = z.object({ n, key: random });
+  const validate = async (given: unknown) =>
+    (given as { n: number }).n < 0 ? { issues: [{ message: 'negative' }] } : await inner['~standard'].validate(given);
+  const schema = Object.create(inner, { '~standard': { value: { ...inner['~standard'], validate } } });
+  assert.deepEqual(await namesOf(schema, { n: 1 }), ['key', 'n']);
+  await assert.rejects(stored(schema, { n: -1 }), /negative/);
+});
+
 test('update() stores a computed field that the schema accepts as input', async () => {
   const passing = z.looseObject({}).transform((old) => ({ slug: 'computed', ...old }));
   assert.deepEqual(await updated(passing, {}, () => ({ slug: 'mine' })), { slug: 'mine' });
