@@ -346,7 +346,7 @@ test("update() keeps the caller's data that looks like a computed field", async 
   assert.deepEqual(await updated(marking, { cents: 5 }, (old) => old), { v: 2, cents: 500 });
 });
 
-test('update() keeps the data in a field that the schema passes on, and hides for now', async () => {
+test('update() keeps the data in a field that the schema passes on, but its output hides', async () => {
   const base = { host: 'db', pool: { size: 5 } };
   for (const config of [z.unknown(), z.custom((given) => 'host' in (given as object))]) {
     const schema = z
