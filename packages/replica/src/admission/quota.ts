@@ -51,6 +51,7 @@ import type { QuotaOptions } from '../common/options.js';
  */
 export type QuotaVerdict = 'fits' | 'wait' | 'refused' | 'full';
 
+export type Memory = Readonly<Pick<Cost, 'bytes' | 'heapBytes'>>;
 type MemoryCost = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
 
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
@@ -96,7 +97,7 @@ export class Quota {
    * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because
    * a compaction frees it.
    */
-  freeSpaceOf(store: StateMachine, reserved: MemoryCost): Pick<MemoryCost, 'bytes' | 'heapBytes'> {
+  freeSpaceOf(store: StateMachine, reserved: Memory): Memory {
     if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
     return {
       bytes: this.#bytesMax - store.bytes + store.historyBytes - reserved.bytes,

@@ -14,6 +14,7 @@ import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from '@quorate/state-machi
 import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '@quorate/state-machine/keyspace/leases';
 import { LIMITS_PREFIX } from '@quorate/state-machine/keyspace/rate-limit-slots';
 import { countLatest } from '@quorate/state-machine/read/read-view';
+import type { Memory } from './quota.js';
 
 const SLIDING_WINDOW_SHARE = 0.5;
 const SINGLE_KEY_LIMIT_SHARE = 0.55;
@@ -28,16 +29,11 @@ const LIGHT_USER_KEYS: number = 1 / 16;
 const BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
 const HEAP_BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
 
-interface Usage {
-  readonly bytes: number;
-  readonly heapBytes: number;
-}
-
 /** Whether the keys that these rate-limit checks add fit into their share. `free` is the unused part of the quota. */
 export function hasSpaceForRateLimits(
   store: StateMachine,
   puts: readonly PutOperation[],
-  free: Usage,
+  free: Memory,
   author?: Author,
 ): boolean {
   const beyond = puts.filter((put) => {
@@ -48,7 +44,7 @@ export function hasSpaceForRateLimits(
   return beyond.every((put) => isWithinShare(LIGHT_USER_SHARE, store, put, free)) && isLightUser(store, author);
 }
 
-function isWithinShare(share: number, store: StateMachine, { key }: PutOperation, free: Usage): boolean {
+function isWithinShare(share: number, store: StateMachine, { key }: PutOperation, free: Memory): boolean {
   const fits = (bytes: number, heapBytes: number): boolean =>
     bytes <= share * (bytes + free.bytes) && heapBytes <= share * (heapBytes + free.heapBytes);
   const usedBytes = store.bytes - store.historyBytes;

@@ -276,6 +276,15 @@ describe('once() records', () => {
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
   });
 
+  it('a record that fits is stored, whatever the pending writes might have stored', () => {
+    const cluster = guarded({ quotaBytes: 2 * MiB });
+    as(cluster, 'anna', [grant(1n)]);
+    assert.deepEqual(as(cluster, 'anna', [record(0, 800_000)]), ['put']);
+    // Without comparisons, a transaction never takes the branch with the put.
+    const unused = txn([], [], [putOf('k', Buffer.alloc(700_000))]);
+    assert.deepEqual(as(cluster, 'anna', [unused, record(1, 1)]), ['put', 'txn']);
+  });
+
   it("a user's storage usage stays correct when records are overwritten or deleted", () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), grant(2n)]);

@@ -1,9 +1,10 @@
 /** Tests the shares of the room that rate limits may take. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AuthChange, type Author, StateMachine, SYSTEM } from '@quorate/state-machine';
-import { platform, put } from '@quorate/testkit/common/store';
+import { type AuthChange, type Author, type Command, encodeCommand, StateMachine, SYSTEM } from '@quorate/state-machine';
+import { platform, put, txn } from '@quorate/testkit/common/store';
 import { hasSpaceForRateLimits } from '../../src/admission/rate-limit-memory.js';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 let lease = 0n;
 
@@ -61,3 +62,56 @@ test('other users can still create rate limiters after one user exhausts the rat
   fillAs('dora', 'tokens');
   assert.ok(store.heapBytes < 66_000, `${store.heapBytes} bytes`);
 });
+
+function newBucket() {
+  const update = { computation: undefined, ttlMs: 600_000, tokens: 5 };
+  return put(`quorate/limits/${String(++lease).padStart(6, '0')}/bucket`, '', { lease, update });
+}
+
+/** Submits all operations at once, and returns the kind of each response. */
+function atOnce(cluster: VirtualCluster, { replica }: VirtualMember, operations: Command['operation'][]): string[] {
+  const kinds: string[] = [];
+  for (const operation of operations) {
+    replica?.execute(encodeCommand(platform, { operation, limits: undefined }), (result) => {
+      kinds.push(result.ok ? result.value.kind : result.code);
+    });
+  }
+  cluster.until(() => kinds.length === operations.length);
+  return kinds;
+}
+
+for (const position of ['the leader', 'a follower']) {
+  const start = () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: 100_000 });
+    const member = position === 'the leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);
+    const ask = (operations: Command['operation'][]): string[] => atOnce(cluster, member, operations);
+    const addBuckets = (length: number): number =>
+      ask(Array.from({ length }, newBucket)).filter((kind) => kind === 'put').length;
+    return { cluster, ask, addBuckets };
+  };
+
+  test(`as many rate limits fit at once as in sequence, at ${position}`, () => {
+    const inSequence = start();
+    let count = 0;
+    while (inSequence.addBuckets(1) === 1) count++;
+    assert.ok(count > 200, `${count}`);
+    assert.equal(start().addBuckets(count + 100), count);
+  });
+
+  test(`rate limits that are already applied do not count twice, at ${position}`, () => {
+    // A new second begins with a date entry. While that is pending, the applied checks keep their reservations.
+    const { cluster, addBuckets } = start();
+    assert.equal(addBuckets(100), 100);
+    assert.equal(addBuckets(75), 75);
+    cluster.run(1_000);
+    assert.equal(addBuckets(20), 20);
+  });
+
+  test(`a rate limit that fits is not refused for what pending writes might store, at ${position}`, () => {
+    const { ask, addBuckets } = start();
+    assert.equal(addBuckets(50), 50);
+    // Without comparisons, a transaction never takes the branch with the put.
+    const unused = txn([], [], [put('k', 'x'.repeat(80_000))]);
+    assert.deepEqual(ask([unused, newBucket()]), ['txn', 'put']);
+  });
+}
