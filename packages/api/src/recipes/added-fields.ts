@@ -15,6 +15,8 @@ export interface AddedField {
 export interface Checked<Output = unknown> {
   readonly input: unknown;
   readonly output: Output;
+  /** Runs the schema again. Each write has its own, because a schema may be async for only some inputs. */
+  readonly run: RunSchema;
 }
 
 /** Returns the schema's output or REFUSED, in a promise only if it must: a promise costs as much as most schemas. */
@@ -25,31 +27,23 @@ export const REFUSED: symbol = Symbol('refused');
 export const DRAWS = 32;
 
 /** Adds to the input those of the fields that leave the schema's output as it is. */
-export async function addFields(run: RunSchema, checked: Checked, fields: readonly AddedField[]): Promise<void> {
-  setFields(checked.input, await harmlessAmong(run, checked, fields));
+export async function addFields(checked: Checked, fields: readonly AddedField[]): Promise<void> {
+  setFields(checked.input, await harmlessAmong(checked, fields));
 }
 
 /** A *trial* runs the schema with the fields, and compares its output. */
-async function harmlessAmong(
-  run: RunSchema,
-  checked: Checked,
-  fields: readonly AddedField[],
-): Promise<readonly AddedField[]> {
-  if (fields.length === 0 || (await areHarmless(run, checked, fields))) return fields;
+async function harmlessAmong(checked: Checked, fields: readonly AddedField[]): Promise<readonly AddedField[]> {
+  if (fields.length === 0 || (await areHarmless(checked, fields))) return fields;
 
   let kept: readonly AddedField[] = [];
   for (const named of byName(fields)) {
     const tried = [...kept, ...named];
-    if (tried.length < fields.length && (await areHarmless(run, checked, tried))) kept = tried;
+    if (tried.length < fields.length && (await areHarmless(checked, tried))) kept = tried;
   }
   return kept;
 }
 
-async function areHarmless(
-  run: RunSchema,
-  { input, output }: Checked,
-  fields: readonly AddedField[],
-): Promise<boolean> {
+async function areHarmless({ input, output, run }: Checked, fields: readonly AddedField[]): Promise<boolean> {
   let changed = run(withFields(input, fields));
   if (changed instanceof Promise) changed = await changed;
   if (differences(output, changed) === 0) return true;

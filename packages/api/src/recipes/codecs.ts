@@ -97,23 +97,16 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
 }
 
 function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
-  let isAsync = false;
-  const check = async (value: unknown): Promise<Output> => {
-    const running = schema['~standard'].validate(value);
-    const result = await running;
-    if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
-    // Only a valid value counts, because Zod also returns a promise if a synchronous transform throws.
-    isAsync = 'then' in running;
-    return result.value;
+  const check = async (value: unknown): Promise<Output> => validOutputOf(await schema['~standard'].validate(value));
+  // A schema may change its input, so it gets a copy.
+  const checkInput = async (input: unknown): Promise<Checked<Output>> => {
+    const running = schema['~standard'].validate(copyOfJson(input));
+    return { input, output: validOutputOf(await running), run: runnerOf(schema, 'then' in running) };
   };
-
-  const run = runnerOf(schema, () => isAsync);
-  const defaults = new Defaults(run, () => declaredDefaultsOf(schema['~standard']));
-  // A schema may change its input.
-  const checkCopy = (input: unknown): Promise<Output> => check(copyOfJson(input));
+  const defaults = new Defaults(() => declaredDefaultsOf(schema['~standard']));
 
   const checkTransforms = async (old: unknown, { input, output }: Checked): Promise<void> => {
-    const path = await findDoubleTransform(old, input, output, checkCopy);
+    const path = await findDoubleTransform(old, input, output, (value) => check(copyOfJson(value)));
     if (path === undefined) return;
     throw invalid(
       `the schema would transform ${path.join('.') || 'the value'} a second time: ` +
@@ -124,7 +117,7 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
   return {
     encode: async (value) => {
       const input = jsonFormOf('the value', value);
-      await defaults.addTo({ input, output: await checkCopy(input) });
+      await defaults.addTo(await checkInput(input));
       return JSON.stringify(input);
     },
     // A schema puts the same default object into every value. A reader who changed that object would change all other
@@ -144,8 +137,7 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
       if (stored !== undefined) checkNotRounded(textOf(stored), json);
       const old = await decodeOld();
       if (old === undefined) return;
-      const input: unknown = JSON.parse(json);
-      await checkTransforms(old, { input, output: await checkCopy(input) });
+      await checkTransforms(old, await checkInput(JSON.parse(json)));
     },
     update: async (stored, old, change) => {
       // The callback may mutate its argument, and checkTransforms() needs the old value.
@@ -156,12 +148,12 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
       const result = await change(given);
 
       const input = jsonFormOf('the value', result);
-      const checked = { input, output: await checkCopy(input) };
+      const checked = await checkInput(input);
       await checkTransforms(old, checked);
       const written = copyOf(checked.output, { stored: input });
-      await removeComputedFields(run, { input: oldInput, output: old }, checked);
+      await removeComputedFields({ input: oldInput, output: old }, checked);
       await defaults.addTo(checked);
-      if (unknownFieldsOf) await addFields(run, checked, unknownFieldsOf(result));
+      if (unknownFieldsOf) await addFields(checked, unknownFieldsOf(result));
 
       const next = JSON.stringify(input);
       if (text !== undefined) checkNotRounded(text, next);
@@ -172,6 +164,11 @@ function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Inp
       return result.issues === undefined ? result.value : undefined;
     },
   };
+}
+
+function validOutputOf<Output>(result: SchemaResult<Output>): Output {
+  if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
+  return result.value;
 }
 
 function outputOf(result: SchemaResult<unknown>): unknown {
@@ -186,15 +183,15 @@ interface ZodSchema {
  * Zod's validate() starts an async schema twice, and drops the first promise. A transform that throws in a trial would
  * then end the process with an unhandled rejection, so such trials use safeParseAsync().
  */
-function runnerOf(schema: Schema<unknown, unknown>, isAsync: () => boolean): RunSchema {
-  const zod = schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema && (schema as ZodSchema);
-  return (value) => {
-    if (zod && isAsync()) {
-      return zod.safeParseAsync(value).then(
+function runnerOf(schema: Schema<unknown, unknown>, isAsync: boolean): RunSchema {
+  if (isAsync && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema) {
+    return (value) =>
+      (schema as ZodSchema).safeParseAsync(value).then(
         ({ success, data }) => (success ? data : REFUSED),
         () => REFUSED,
       );
-    }
+  }
+  return (value) => {
     try {
       const result = schema['~standard'].validate(value);
       return 'then' in result ? Promise.resolve(result).then(outputOf, () => REFUSED) : outputOf(result);

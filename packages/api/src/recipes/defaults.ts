@@ -17,7 +17,6 @@ import {
   isContainer,
   leavesOf,
   REFUSED,
-  type RunSchema,
   withFields,
 } from './added-fields.js';
 import { valueAt } from './double-transform.js';
@@ -30,7 +29,6 @@ import { hasSpan, spinUntilAfter, undecryptedTimesAmong } from './time-defaults.
 const NAMES_MAX = 1024;
 
 export class Defaults {
-  readonly #run: RunSchema;
   readonly #declare: () => readonly AddedField[] | undefined;
   readonly #known = new KnownDefaults();
   /** The names that have a declared default. Null if the schema declares nothing, and undefined until it is asked. */
@@ -40,8 +38,7 @@ export class Defaults {
   /** The result of each name's first draws. Writes share it, because each run of an async schema may call a service. */
   readonly #draws = new Map<string, Promise<ReadonlySet<string>>>();
 
-  constructor(run: RunSchema, declare: () => readonly AddedField[] | undefined) {
-    this.#run = run;
+  constructor(declare: () => readonly AddedField[] | undefined) {
     this.#declare = declare;
   }
 
@@ -56,18 +53,18 @@ export class Defaults {
     for (const field of missing) (this.#known.has(field) ? known : unknown).push(field);
     // Most writes have only known defaults, and perhaps random ids.
     if (unknown.length === 0 || (await this.#areIds(unknown, known, checked))) {
-      return await addFields(this.#run, checked, missing);
+      return await addFields(checked, missing);
     }
     // The known defaults come first, so that nothing varies because it is computed from them.
-    await addFields(this.#run, checked, known);
+    await addFields(checked, known);
     const proven = await this.#defaultsAmong(unknown, checked);
-    if (proven.length > 0) await addFields(this.#run, checked, [...known, ...proven]);
+    if (proven.length > 0) await addFields(checked, [...known, ...proven]);
   }
 
   /** Whether the fields have been random before, and are all that varies. */
   async #areIds(fields: readonly AddedField[], known: readonly AddedField[], checked: Checked): Promise<boolean> {
     if (fields.some((field) => isContainer(field.value) || !this.#ids.has(leafNameOf(field)))) return false;
-    let output = this.#run(withFields(checked.input, known));
+    let output = checked.run(withFields(checked.input, known));
     if (output instanceof Promise) output = await output;
     return (
       fields.every((field) => varies(field, checked, output)) && differences(checked.output, output) === fields.length
@@ -76,7 +73,7 @@ export class Defaults {
 
   async #defaultsAmong(unknown: readonly AddedField[], checked: Checked): Promise<AddedField[]> {
     const startedMs = Date.now();
-    const again = await spyOn(this.#run, checked.input, unknown);
+    const again = await spyOn(checked, unknown);
     const fields = new Map(this.#acceptedAmong(unknown, checked, again).map((field) => [field, leavesOf(field)]));
 
     // A *doubtful* leaf is not yet proven to be a default.
@@ -91,7 +88,7 @@ export class Defaults {
     }
     // A secret that is computed from a random id varies too, but only until the id is given.
     for (const named of byName(varying)) {
-      const output = await this.#run(withFields(checked.input, without(fields, new Set([...doubtful, ...named]))));
+      const output = await checked.run(withFields(checked.input, without(fields, new Set([...doubtful, ...named]))));
       if (this.#ids.size >= NAMES_MAX) this.#ids.clear();
       for (const leaf of named) {
         if (differsAt(leaf, checked.output, output)) this.#ids.add(leafNameOf(leaf));
@@ -103,21 +100,21 @@ export class Defaults {
     if ([...doubtful].some((leaf) => this.#isDeclared(leaf))) this.#readDeclarations();
     // A time in whole seconds or days does not vary in the draws, and only a declaration could prove it.
     if (this.#declared === null && !again.isAsync) {
-      for (const time of undecryptedTimesAmong(this.#run, checked, [...doubtful])) this.#known.add(time);
+      for (const time of undecryptedTimesAmong(checked, [...doubtful])) this.#known.add(time);
     }
     const proven = (): AddedField[] => {
       for (const leaf of doubtful) if (this.#known.has(leaf)) doubtful.delete(leaf);
       return without(fields, doubtful);
     };
     const whole = proven().filter((field) => fields.has(field));
-    await this.#draw([...doubtful], { input: withFields(checked.input, whole), output: checked.output }, startedMs);
+    await this.#draw([...doubtful], { ...checked, input: withFields(checked.input, whole) }, startedMs);
     return proven();
   }
 
   /** Returns the fields that the schema takes from its input. */
   #acceptedAmong(
     fields: readonly AddedField[],
-    { input }: Checked,
+    { input, run }: Checked,
     { asked, hasListed, isAsync }: SpiedRun,
   ): readonly AddedField[] {
     const accepted = fields.filter((field) => asked.has(field) || this.#isDeclared(field));
@@ -127,7 +124,7 @@ export class Defaults {
 
     for (const named of byName(fields.filter((field) => !asked.has(field) && !this.#isDeclared(field)))) {
       const wrong = named.map(({ path }) => ({ path, value: '?' }));
-      const output = this.#run(withFields(input, wrong));
+      const output = run(withFields(input, wrong));
       accepted.push(...named.filter(({ path }) => output === REFUSED || valueAt(output, path) === '?'));
     }
     return accepted;
@@ -150,7 +147,7 @@ export class Defaults {
     const names = new Set<string>();
     for (let draw = 0; draw < DRAWS && leaves.some((leaf) => !this.#known.has(leaf)); draw++) {
       if (draw === 0) spinUntilAfter(startedMs);
-      const output = await this.#run(copyOfJson(base.input));
+      const output = await base.run(copyOfJson(base.input));
       for (const leaf of leaves.filter((one) => varies(one, base, output))) {
         names.add(leafNameOf(leaf));
         this.#known.add(leaf);

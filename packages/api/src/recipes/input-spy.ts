@@ -1,6 +1,6 @@
 /** Finds out which fields a schema asks its input for. Standard Schema does not list them. */
 import { copyOfJson } from '../common/json.js';
-import { type AddedField, nameOf, REFUSED, type RunSchema } from './added-fields.js';
+import { type AddedField, type Checked, nameOf, REFUSED } from './added-fields.js';
 
 export interface SpiedRun {
   readonly output: unknown;
@@ -13,7 +13,7 @@ export interface SpiedRun {
 }
 
 /** Runs the schema with a proxy for each object that has or lacks one of the fields. */
-export async function spyOn(run: RunSchema, input: unknown, watched: readonly AddedField[]): Promise<SpiedRun> {
+export async function spyOn({ input, run }: Checked, watched: readonly AddedField[]): Promise<SpiedRun> {
   const asked = new Set<AddedField>();
   const opened = new Set<AddedField>();
   let hasListed = false;

@@ -1,13 +1,5 @@
 /** Recognizes a default that comes from the clock, such as an expiry. Two runs in a row give it the same value. */
-import {
-  type AddedField,
-  type Checked,
-  differsAt,
-  leavesOf,
-  nameOf,
-  type RunSchema,
-  withFields,
-} from './added-fields.js';
+import { type AddedField, type Checked, differsAt, leavesOf, nameOf, withFields } from './added-fields.js';
 
 const DECADE_MS = 10 * 365 * 86_400_000;
 const MOMENT_MS = 5_000;
@@ -35,14 +27,14 @@ export function spinUntilAfter(ms: number): void {
 }
 
 /** Returns the times that stay as they are when the input's ciphertexts change. The schema must be synchronous. */
-export function undecryptedTimesAmong(run: RunSchema, checked: Checked, leaves: readonly AddedField[]): AddedField[] {
+export function undecryptedTimesAmong(checked: Checked, leaves: readonly AddedField[]): AddedField[] {
   const times = leaves.filter(({ value }) => spanOf(value) !== undefined);
   if (times.length === 0) return times;
   const changes = leavesOf({ path: [], value: checked.input }).flatMap((leaf) => {
     const value = garbled(leaf);
     return value === leaf.value ? [] : [{ path: leaf.path, value }];
   });
-  const output = run(withFields(checked.input, changes));
+  const output = checked.run(withFields(checked.input, changes));
   return times.filter((time) => !differsAt(time, checked.output, output));
 }
 

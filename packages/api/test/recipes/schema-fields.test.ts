@@ -658,3 +658,34 @@ test('a copy gets the unknown fields of its own original', async () => {
   const twins = [{ n: 1 }, { n: 1, gift: 'Ann' }];
   assert.deepEqual(await updated(z.array(place), twins, (old) => structuredClone(old)), twins);
 });
+
+/** Stores both values, and starts the second write at each moment of the first. Yields what is stored. */
+async function* interleaved(newSchema: () => Schema<unknown, unknown>, first: unknown, second: unknown) {
+  for (let lag = 0; lag < 30; lag++) {
+    await using store = testStore();
+    const schema = newSchema();
+    const writing = store.value('a', schema).put(first);
+    for (let turn = 0; turn < lag; turn++) await Promise.resolve();
+    await Promise.all([writing, store.value('b', schema).put(second)]);
+    yield [await store.value('a').json().get(), await store.value('b').json().get()] as Record<string, object>[];
+  }
+}
+
+test('a synchronous write causes no unhandled rejection in an async write with the same schema', async () => {
+  const owner = z.preprocess(async (given) => structuredClone(given), z.object({ key: random })).optional();
+  for await (const [first] of interleaved(() => z.object({ owner }), { owner: {} }, {})) {
+    assert.deepEqual(Object.keys(first?.owner ?? {}), ['key']);
+  }
+});
+
+test('a synchronous write stores its random default beside an async write with the same schema', async () => {
+  const owner = n.refine(async () => true).optional();
+  const key = z
+    .string()
+    .optional()
+    .transform((given) => given ?? randomUUID());
+  const newSchema = () => z.preprocess(shallowCopy, z.object({ owner, key }));
+  for await (const [, second] of interleaved(newSchema, { owner: 1 }, {})) {
+    assert.deepEqual(Object.keys(second ?? {}), ['key']);
+  }
+});

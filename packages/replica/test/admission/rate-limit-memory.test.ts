@@ -1,7 +1,14 @@
 /** Tests the shares of the room that rate limits may take. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AuthChange, type Author, type Command, encodeCommand, StateMachine, SYSTEM } from '@quorate/state-machine';
+import {
+  type AuthChange,
+  type Author,
+  type Command,
+  encodeCommand,
+  StateMachine,
+  SYSTEM,
+} from '@quorate/state-machine';
 import { platform, put, txn } from '@quorate/testkit/common/store';
 import { hasSpaceForRateLimits } from '../../src/admission/rate-limit-memory.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
