@@ -5,24 +5,23 @@
  * Costs are summed in two batches instead of being kept for each entry. The older batch is dropped once all its entries
  * are applied, and the newer batch takes its place. The sum may therefore include applied entries, which only makes a
  * command wait a little longer.
+ *
+ * The shares of rate limits and of `once` markers refuse a command instead, because a flood that waited would hold up
+ * all other writes. So each share has its own sum, without applied entries and without other kinds of write.
  */
 
 import type { Platform } from '@quorate/io';
 import type { Entry } from '@quorate/raft';
 import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type StateMachine } from '@quorate/state-machine';
-import type { MarkerUsage } from '@quorate/state-machine/keyspace/marker-usage';
 import { containsCommand } from '../common/log-entries.js';
 import { TTL_SECONDS_MAX } from './once-limits.js';
+import { PendingMemory } from './pending-memory.js';
+import type { Memory } from './quota.js';
 
 export interface PendingLog {
   readonly applied: number;
   readonly lastIndex: number;
   entry(index: number): Entry;
-}
-
-/** The memory of one user's unapplied `once` markers: the total, and each log entry's part in log order. */
-interface PendingMarkers extends MarkerUsage {
-  readonly entries: (MarkerUsage & { readonly index: number })[];
 }
 
 export class Reservations {
@@ -38,7 +37,8 @@ export class Reservations {
    * must be exact.
    */
   readonly #grants = new Map<string, number[]>();
-  readonly #markers = new Map<string, PendingMarkers>();
+  readonly #markers = new Map<string, PendingMemory>();
+  #rateLimits = new PendingMemory();
   /**
    * Log index of each pending lease grant whose TTL is too long for a `once` marker. After a revocation, such a grant
    * can replace a short lease with the same id.
@@ -79,15 +79,13 @@ export class Reservations {
   }
 
   /** Returns the memory of the `once` markers that `user` may put in pending entries. */
-  markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUsage {
-    const pending = this.#markers.get(user) ?? { entries: [], bytes: 0, heapBytes: 0 };
-    const drop = (entry: MarkerUsage | undefined): void => {
-      pending.bytes -= entry?.bytes ?? 0;
-      pending.heapBytes -= entry?.heapBytes ?? 0;
-    };
-    while ((pending.entries[0]?.index ?? Number.POSITIVE_INFINITY) <= applied) drop(pending.entries.shift());
-    while ((pending.entries.at(-1)?.index ?? 0) > lastIndex) drop(pending.entries.pop());
-    return pending;
+  markersOf(user: string, { applied, lastIndex }: PendingLog): Memory {
+    return (this.#markers.get(user) ?? new PendingMemory()).release(applied, lastIndex);
+  }
+
+  /** Returns the most memory that the pending checks of rate limits may take. */
+  rateLimitsIn({ applied, lastIndex }: PendingLog): Memory {
+    return this.#rateLimits.release(applied, lastIndex);
   }
 
   /**
@@ -113,6 +111,7 @@ export class Reservations {
     this.#term = term;
 
     if (!isNew) return;
+    this.#rateLimits = new PendingMemory();
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
       if (type === 'normal' && containsCommand(data)) this.#add(this.#olderBatch, this.costOf(data), index);
@@ -133,17 +132,16 @@ export class Reservations {
     batch.add(cost);
 
     if (cost.rateLimitPuts !== undefined) {
+      this.#rateLimits.add(index, cost);
       this.#newerChecks ??= new Map();
       for (const { key, update } of cost.rateLimitPuts) if (update !== undefined) this.#newerChecks.set(key, update);
     }
 
     if (cost.markers !== undefined) {
-      const { author, bytes, heapBytes } = cost.markers;
-      const pending = this.#markers.get(author.user) ?? { entries: [], bytes: 0, heapBytes: 0 };
-      pending.entries.push({ index, bytes, heapBytes });
-      pending.bytes += bytes;
-      pending.heapBytes += heapBytes;
-      this.#markers.set(author.user, pending);
+      const { user } = cost.markers.author;
+      const pending = this.#markers.get(user) ?? new PendingMemory();
+      pending.add(index, cost.markers);
+      this.#markers.set(user, pending);
     }
 
     if (cost.grant !== undefined && cost.grant.ttlSeconds > TTL_SECONDS_MAX) {

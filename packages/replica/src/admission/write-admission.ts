@@ -29,7 +29,7 @@ import { type ClusterVersion } from '../versions/cluster-version.js';
 import { AuthLimits } from './auth-limits.js';
 import { checkMerges } from './merge-limits.js';
 import { checkMarkerLeases, checkMarkerMemory } from './once-limits.js';
-import { type Memory, NO_SPACE, type Quota } from './quota.js';
+import { NO_SPACE, type Quota } from './quota.js';
 import { hasSpaceForRateLimits } from './rate-limit-memory.js';
 import { Reservations } from './reservations.js';
 
@@ -44,11 +44,6 @@ export interface WriteAdmissionDependencies {
   isCurrent(data: Uint8Array): boolean;
   raiseNoSpaceAlarm(): void;
 }
-
-/** Undefined admits a write to the log, and a response keeps it out. `wait` means that pending writes decide. */
-type Verdict = Result<Response> | 'wait' | undefined;
-
-const NOTHING_RESERVED: Memory = { bytes: 0, heapBytes: 0 };
 
 export class WriteAdmission {
   readonly #deps: WriteAdmissionDependencies;
@@ -87,7 +82,7 @@ export class WriteAdmission {
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the
    * state machine applies before that command (see quota.ts).
    */
-  checkQuota(data: Uint8Array): Verdict | Uint8Array {
+  checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
     if (refusal === undefined || refusal instanceof Uint8Array || requiredVersionOf(data) < SINCE.sessions) {
       return refusal;
@@ -97,7 +92,7 @@ export class WriteAdmission {
     return command !== undefined && this.#deps.store().deduplicator.isDuplicate(command) ? undefined : refusal;
   }
 
-  #checkQuota(data: Uint8Array): Verdict | Uint8Array {
+  #checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const { raft } = this.#deps;
     const store = this.#deps.store();
 
@@ -119,7 +114,7 @@ export class WriteAdmission {
     return this.refusalOf(rewritten) ?? this.#reserve(store, rewritten, reservations.costOf(rewritten)) ?? rewritten;
   }
 
-  #reserve(store: StateMachine, data: Uint8Array, cost: Cost): Verdict {
+  #reserve(store: StateMachine, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
     const { raft } = this.#deps;
     const reservations = this.#reservations;
 
@@ -158,28 +153,22 @@ export class WriteAdmission {
   }
 
   /** Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. */
-  #checkRateLimitMemory(store: StateMachine, puts: readonly PutOperation[], author: Author | undefined): Verdict {
-    return this.#checkShare(store, (free) =>
-      hasSpaceForRateLimits(store, puts, free, author) ? undefined : success(NO_SPACE),
-    );
+  #checkRateLimitMemory(
+    store: StateMachine,
+    puts: readonly PutOperation[],
+    author: Author | undefined,
+  ): Result<Response> | undefined {
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations.rateLimitsIn(this.#deps.raft.core.log));
+    return hasSpaceForRateLimits(store, puts, freeSpace, author) ? undefined : success(NO_SPACE);
   }
 
-  #checkOnceMarkers(store: StateMachine, markers: MarkerPuts): Verdict {
+  #checkOnceMarkers(store: StateMachine, markers: MarkerPuts): Result<Response> | undefined {
     const { user } = markers.author;
     const { log } = this.#deps.raft.core;
     const pending = this.#reservations.markersOf(user, log);
     if (!store.auth.isEnabled) return undefined;
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, pending);
     const refusal = checkMarkerLeases(store, markers, (lease) => this.#reservations.hasLongGrant(lease, log));
-    return refusal ?? this.#checkShare(store, (free) => checkMarkerMemory(store, user, pending, free));
-  }
-
-  /**
-   * Applies a limit that depends on the free space. Reservations are only upper bounds, so a write waits for them to
-   * end if nothing else is in its way.
-   */
-  #checkShare(store: StateMachine, refusalWith: (free: Memory) => Result<Response> | undefined): Verdict {
-    const { quota } = this.#deps;
-    if (refusalWith(quota.freeSpaceOf(store, this.#reservations)) === undefined) return undefined;
-    return refusalWith(quota.freeSpaceOf(store, NOTHING_RESERVED)) ?? 'wait';
+    return refusal ?? checkMarkerMemory(store, user, pending, freeSpace);
   }
 }

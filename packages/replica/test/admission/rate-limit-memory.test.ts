@@ -70,8 +70,8 @@ test('other users can still create rate limiters after one user exhausts the rat
   assert.ok(store.heapBytes < 66_000, `${store.heapBytes} bytes`);
 });
 
-function newBucket() {
-  const update = { computation: undefined, ttlMs: 600_000, tokens: 5 };
+function newBucket(ttlMs = 600_000) {
+  const update = { computation: undefined, ttlMs, tokens: 5 };
   return put(`quorate/limits/${String(++lease).padStart(6, '0')}/bucket`, '', { lease, update });
 }
 
@@ -93,16 +93,16 @@ for (const position of ['the leader', 'a follower']) {
     const member = position === 'the leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);
     const ask = (operations: Command['operation'][]): string[] => atOnce(cluster, member, operations);
     const addBuckets = (length: number): number =>
-      ask(Array.from({ length }, newBucket)).filter((kind) => kind === 'put').length;
+      ask(Array.from({ length }, () => newBucket())).filter((kind) => kind === 'put').length;
     return { cluster, ask, addBuckets };
   };
 
-  test(`as many rate limits fit at once as in sequence, at ${position}`, () => {
+  test(`no more rate limits fit at once than in sequence, at ${position}`, () => {
     const inSequence = start();
     let count = 0;
     while (inSequence.addBuckets(1) === 1) count++;
-    assert.ok(count > 200, `${count}`);
-    assert.equal(start().addBuckets(count + 100), count);
+    const concurrent = start().addBuckets(2 * count);
+    assert.ok(concurrent > count / 2 && concurrent <= count, `${concurrent} and ${count}`);
   });
 
   test(`rate limits that are already applied do not count twice, at ${position}`, () => {
@@ -122,3 +122,28 @@ for (const position of ['the leader', 'a follower']) {
     assert.deepEqual(ask([unused, newBucket()]), ['txn', 'put']);
   });
 }
+
+test('a flood of rate limits at their share is refused at once, and does not hold up other writes', () => {
+  const cluster = new VirtualCluster(3, {
+    quotaBytes: 300_000,
+    historyMode: 'periodic',
+    historyRetentionMs: 300_000,
+    historyBytesMax: 75_000,
+  });
+  cluster.network.setLatency(5, 5);
+  const [checks, puts] = [new Set<string>(), [] as number[]];
+  const submit = (operation: Command['operation'], done: (kind: string) => void): void =>
+    cluster.theLeader.replica?.execute(encodeCommand(platform, { operation, limits: undefined }), (result) =>
+      done(result.ok ? result.value.kind : result.code),
+    );
+  for (let step = 0; step < 200; step++) {
+    // Keys keep expiring, so that a little space is free again after each round trip.
+    for (let check = 0; check < 50; check++) submit(newBucket(2_000), (kind) => checks.add(kind));
+    const startedMs = cluster.nowMs;
+    submit(put('k', ''), (kind) => puts.push(kind === 'put' ? cluster.nowMs - startedMs : Number.POSITIVE_INFINITY));
+    cluster.run(10);
+  }
+  cluster.until(() => puts.length === 200);
+  assert.deepEqual([...checks].toSorted(), ['error', 'put']);
+  assert.ok(Math.max(...puts) < 50, `${Math.max(...puts)} ms`);
+});
