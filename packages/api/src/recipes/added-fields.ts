@@ -15,7 +15,8 @@ export interface AddedField {
 export interface Checked<Output = unknown> {
   readonly input: unknown;
   readonly output: Output;
-  /** Runs the schema again. Each write has its own, because a schema may be async for only some inputs. */
+  /** A schema may be async for only some inputs. */
+  readonly isAsync: boolean;
   readonly run: RunSchema;
 }
 

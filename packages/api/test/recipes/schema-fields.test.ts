@@ -689,3 +689,11 @@ test('a synchronous write stores its random default beside an async write with t
     assert.deepEqual(Object.keys(second ?? {}), ['key']);
   }
 });
+
+test('an async check that throws for the default causes no unhandled rejection', async () => {
+  const owner = z.string().refine(() => Promise.reject(new Error('no such user')));
+  assert.deepEqual(await stored(z.object({ owner: owner.default('nobody'), key: n.default(1) }), {}), { key: 1 });
+
+  const filled = owner.optional().transform((given) => given ?? 'nobody');
+  assert.deepEqual(await stored(z.preprocess(shallowCopy, z.object({ owner: filled })), {}), {});
+});
