@@ -15,8 +15,7 @@ export interface AddedField {
 export interface Checked<Output = unknown> {
   readonly input: unknown;
   readonly output: Output;
-  /** A schema may be async for only some inputs. */
-  readonly isAsync: boolean;
+  /** Runs the schema again. Each write has its own, because a schema may be async for only some inputs. */
   readonly run: RunSchema;
 }
 

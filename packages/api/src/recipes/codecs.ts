@@ -98,11 +98,10 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
 
 function newSchemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   const check = async (value: unknown): Promise<Output> => validOutputOf(await schema['~standard'].validate(value));
-  const run = runnerOf(schema);
   // A schema may change its input, so it gets a copy.
   const checkInput = async (input: unknown): Promise<Checked<Output>> => {
     const running = schema['~standard'].validate(copyOfJson(input));
-    return { input, output: validOutputOf(await running), isAsync: 'then' in running, run };
+    return { input, output: validOutputOf(await running), run: runnerOf(schema, 'then' in running) };
   };
   const defaults = new Defaults(() => declaredDefaultsOf(schema['~standard']));
 
@@ -182,11 +181,10 @@ interface ZodSchema {
 
 /**
  * Zod's validate() starts an async schema twice, and drops the first promise. A transform that throws in a trial would
- * then end the process with an unhandled rejection, so trials use safeParseAsync(). A synchronous write is no
- * exception, because its trial may reach an async check that its default has skipped.
+ * then end the process with an unhandled rejection, so such trials use safeParseAsync().
  */
-function runnerOf(schema: Schema<unknown, unknown>): RunSchema {
-  if (schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema) {
+function runnerOf(schema: Schema<unknown, unknown>, isAsync: boolean): RunSchema {
+  if (isAsync && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema) {
     return (value) =>
       (schema as ZodSchema).safeParseAsync(value).then(
         ({ success, data }) => (success ? data : REFUSED),

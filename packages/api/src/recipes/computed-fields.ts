@@ -7,7 +7,7 @@ import { missingFields } from './missing-fields.js';
  * Removes from the input of `next` each field that only the output of `old` has, if the schema reads the field's object
  * but never the field. As for any change of a write, a read must return the same value afterwards.
  */
-export async function removeComputedFields(old: Pick<Checked, 'input' | 'output'>, next: Checked): Promise<void> {
+export async function removeComputedFields(old: Omit<Checked, 'run'>, next: Checked): Promise<void> {
   // A field counts at any path, because the callback may move an object.
   const added = new Set(missingFields(old).flatMap(withInnerFields).map(labelOf));
   if (added.size === 0) return;

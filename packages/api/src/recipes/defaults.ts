@@ -74,8 +74,7 @@ export class Defaults {
   async #defaultsAmong(unknown: readonly AddedField[], checked: Checked): Promise<AddedField[]> {
     const startedMs = Date.now();
     const again = await spyOn(checked, unknown);
-    const accepted = await this.#acceptedAmong(unknown, checked, again);
-    const fields = new Map(accepted.map((field) => [field, leavesOf(field)]));
+    const fields = new Map(this.#acceptedAmong(unknown, checked, again).map((field) => [field, leavesOf(field)]));
 
     // A *doubtful* leaf is not yet proven to be a default.
     const doubtful = new Set<AddedField>();
@@ -100,8 +99,8 @@ export class Defaults {
     // A declared function may return another value by now, such as today's date.
     if ([...doubtful].some((leaf) => this.#isDeclared(leaf))) this.#readDeclarations();
     // A time in whole seconds or days does not vary in the draws, and only a declaration could prove it.
-    if (this.#declared === null && !checked.isAsync) {
-      for (const time of await undecryptedTimesAmong(checked, [...doubtful])) this.#known.add(time);
+    if (this.#declared === null && !again.isAsync) {
+      for (const time of undecryptedTimesAmong(checked, [...doubtful])) this.#known.add(time);
     }
     const proven = (): AddedField[] => {
       for (const leaf of doubtful) if (this.#known.has(leaf)) doubtful.delete(leaf);
@@ -113,11 +112,11 @@ export class Defaults {
   }
 
   /** Returns the fields that the schema takes from its input. */
-  async #acceptedAmong(
+  #acceptedAmong(
     fields: readonly AddedField[],
-    { input, isAsync, run }: Checked,
-    { asked, hasListed }: SpiedRun,
-  ): Promise<readonly AddedField[]> {
+    { input, run }: Checked,
+    { asked, hasListed, isAsync }: SpiedRun,
+  ): readonly AddedField[] {
     const accepted = fields.filter((field) => asked.has(field) || this.#isDeclared(field));
     if (!hasListed) return accepted;
     // An async schema gets no wrong value, because it may pass that value to a service.
@@ -125,7 +124,7 @@ export class Defaults {
 
     for (const named of byName(fields.filter((field) => !asked.has(field) && !this.#isDeclared(field)))) {
       const wrong = named.map(({ path }) => ({ path, value: '?' }));
-      const output = await run(withFields(input, wrong));
+      const output = run(withFields(input, wrong));
       accepted.push(...named.filter(({ path }) => output === REFUSED || valueAt(output, path) === '?'));
     }
     return accepted;

@@ -4,6 +4,7 @@ import { type AddedField, type Checked, nameOf, REFUSED } from './added-fields.j
 
 export interface SpiedRun {
   readonly output: unknown;
+  readonly isAsync: boolean;
   readonly asked: ReadonlySet<AddedField>;
   /** The fields whose object the schema has asked for any name. It passes other objects on as they are. */
   readonly opened: ReadonlySet<AddedField>;
@@ -48,8 +49,10 @@ export async function spyOn({ input, run }: Checked, watched: readonly AddedFiel
     });
   };
 
-  const output = await run(wrap(copyOfJson(input), watched, 0));
-  if (output !== REFUSED) return { output, asked, opened, hasListed };
+  const running = run(wrap(copyOfJson(input), watched, 0));
+  const isAsync = running instanceof Promise;
+  const output = isAsync ? await running : running;
+  if (output !== REFUSED) return { output, isAsync, asked, opened, hasListed };
   // structuredClone() refuses a proxy.
-  return { output: await run(copyOfJson(input)), asked, opened, hasListed: true };
+  return { output: await run(copyOfJson(input)), isAsync, asked, opened, hasListed: true };
 }

@@ -3,7 +3,7 @@ import { isPlain } from '../common/copy.js';
 import { type AddedField, type Checked, isContainer } from './added-fields.js';
 
 /** Returns the fields that only the output has, in the form in which JSON would store them. */
-export function missingFields({ input, output }: Pick<Checked, 'input' | 'output'>): AddedField[] {
+export function missingFields({ input, output }: Omit<Checked, 'run'>): AddedField[] {
   return collectMissing(input, output, [], []);
 }
 

@@ -26,15 +26,15 @@ export function spinUntilAfter(ms: number): void {
   for (let readings = 0; readings < READINGS_MAX && Date.now() === ms; ) readings += 1;
 }
 
-/** Returns the times that stay as they are when the input's ciphertexts change. */
-export async function undecryptedTimesAmong(checked: Checked, leaves: readonly AddedField[]): Promise<AddedField[]> {
+/** Returns the times that stay as they are when the input's ciphertexts change. The schema must be synchronous. */
+export function undecryptedTimesAmong(checked: Checked, leaves: readonly AddedField[]): AddedField[] {
   const times = leaves.filter(({ value }) => spanOf(value) !== undefined);
   if (times.length === 0) return times;
   const changes = leavesOf({ path: [], value: checked.input }).flatMap((leaf) => {
     const value = garbled(leaf);
     return value === leaf.value ? [] : [{ path: leaf.path, value }];
   });
-  const output = await checked.run(withFields(checked.input, changes));
+  const output = checked.run(withFields(checked.input, changes));
   return times.filter((time) => !differsAt(time, checked.output, output));
 }
 

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import type { Schema } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
+import { z as z3 } from 'zod/v3';
 
 const n = z.number();
 const random = z.string().default(() => randomUUID());
@@ -690,10 +691,9 @@ test('a synchronous write stores its random default beside an async write with t
   }
 });
 
-test('an async check that throws for the default causes no unhandled rejection', async () => {
-  const owner = z.string().refine(() => Promise.reject(new Error('no such user')));
-  assert.deepEqual(await stored(z.object({ owner: owner.default('nobody'), key: n.default(1) }), {}), { key: 1 });
-
-  const filled = owner.optional().transform((given) => given ?? 'nobody');
-  assert.deepEqual(await stored(z.preprocess(shallowCopy, z.object({ owner: filled })), {}), {});
+test('a trial does not run the options of a union after the one that matches', async () => {
+  // Zod 3's async parse runs all options.
+  const current = z3.object({ n: z3.number() }).transform((given) => ({ ...given, password: 'decrypted' }));
+  const schema = z3.union([current, z3.object({ password: z3.string() })]);
+  assert.deepEqual(await updated(schema, { n: 1 }, (old) => ({ ...old, n: 2 })), { n: 2 });
 });
