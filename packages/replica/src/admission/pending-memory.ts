@@ -16,7 +16,11 @@ export class PendingMemory implements Memory {
   /** Drops the entries that are applied, and those that were reserved but then not proposed. */
   release(applied: number, lastIndex: number): this {
     const entries = this.#entries;
-    while ((entries[0]?.index ?? Number.POSITIVE_INFINITY) <= applied) this.#subtract(entries.shift());
+    if (entries.length === 0) return this;
+    let count = 0;
+    for (; (entries[count]?.index ?? Number.POSITIVE_INFINITY) <= applied; count++) this.#subtract(entries[count]);
+    // Each shift() would move all entries of a long array.
+    if (count > 0) entries.splice(0, count);
     while ((entries.at(-1)?.index ?? 0) > lastIndex) this.#subtract(entries.pop());
     return this;
   }

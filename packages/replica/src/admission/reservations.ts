@@ -7,7 +7,7 @@
  * command wait a little longer.
  *
  * The shares of rate limits and of `once` markers refuse a command instead, because a flood that waited would hold up
- * all other writes. So each share has its own sum, without applied entries and without other kinds of write.
+ * all other writes. So they have their own sum, without applied entries and without other kinds of write.
  */
 
 import type { Platform } from '@quorate/io';
@@ -38,7 +38,7 @@ export class Reservations {
    */
   readonly #grants = new Map<string, number[]>();
   readonly #markers = new Map<string, PendingMemory>();
-  #rateLimits = new PendingMemory();
+  #shares = new PendingMemory();
   /**
    * Log index of each pending lease grant whose TTL is too long for a `once` marker. After a revocation, such a grant
    * can replace a short lease with the same id.
@@ -83,9 +83,9 @@ export class Reservations {
     return (this.#markers.get(user) ?? new PendingMemory()).release(applied, lastIndex);
   }
 
-  /** Returns the most memory that the pending checks of rate limits may take. */
-  rateLimitsIn({ applied, lastIndex }: PendingLog): Memory {
-    return this.#rateLimits.release(applied, lastIndex);
+  /** The most memory that pending rate-limit checks and all users' pending `once` markers may take. */
+  get shares(): Memory {
+    return this.#shares;
   }
 
   /**
@@ -93,6 +93,7 @@ export class Reservations {
    * left.
    */
   syncWithLog(log: PendingLog, term: number): void {
+    this.#shares.release(log.applied, log.lastIndex);
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
 
@@ -111,7 +112,7 @@ export class Reservations {
     this.#term = term;
 
     if (!isNew) return;
-    this.#rateLimits = new PendingMemory();
+    this.#shares = new PendingMemory();
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
       if (type === 'normal' && containsCommand(data)) this.#add(this.#olderBatch, this.costOf(data), index);
@@ -132,7 +133,7 @@ export class Reservations {
     batch.add(cost);
 
     if (cost.rateLimitPuts !== undefined) {
-      this.#rateLimits.add(index, cost);
+      this.#shares.add(index, cost);
       this.#newerChecks ??= new Map();
       for (const { key, update } of cost.rateLimitPuts) if (update !== undefined) this.#newerChecks.set(key, update);
     }
@@ -141,6 +142,7 @@ export class Reservations {
       const { user } = cost.markers.author;
       const pending = this.#markers.get(user) ?? new PendingMemory();
       pending.add(index, cost.markers);
+      this.#shares.add(index, cost.markers);
       this.#markers.set(user, pending);
     }
 

@@ -158,7 +158,7 @@ export class WriteAdmission {
     puts: readonly PutOperation[],
     author: Author | undefined,
   ): Result<Response> | undefined {
-    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations.rateLimitsIn(this.#deps.raft.core.log));
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations.shares);
     return hasSpaceForRateLimits(store, puts, freeSpace, author) ? undefined : success(NO_SPACE);
   }
 
@@ -167,7 +167,7 @@ export class WriteAdmission {
     const { log } = this.#deps.raft.core;
     const pending = this.#reservations.markersOf(user, log);
     if (!store.auth.isEnabled) return undefined;
-    const freeSpace = this.#deps.quota.freeSpaceOf(store, pending);
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations.shares);
     const refusal = checkMarkerLeases(store, markers, (lease) => this.#reservations.hasLongGrant(lease, log));
     return refusal ?? checkMarkerMemory(store, user, pending, freeSpace);
   }

@@ -276,6 +276,24 @@ describe('once() records', () => {
     assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
   });
 
+  it('the concurrent records of two users leave space for other writes', () => {
+    const cluster = guarded({ quotaBytes: 2 * MiB });
+    as(cluster, 'root', [{ kind: 'auth', change: 'grant-role', user: 'ben', role: 'writer' }]);
+    as(cluster, 'anna', [grant(1n)]);
+    as(cluster, 'ben', [grant(2n)]);
+    const { replica, store } = cluster.theLeader;
+    let pending = 100;
+    for (let id = 0; id < 100; id++) {
+      const [user, lease] = id % 2 === 0 ? ['anna', 1n] : ['ben', 2n];
+      const author = { user, revision: store.auth.revision };
+      const command = { operation: record(id, 30_000, { lease }), limits: undefined, author };
+      replica?.execute(encodeCommand(nodePlatform, command), () => pending--);
+    }
+    cluster.until(() => pending === 0);
+    assert.ok(store.bytes > MiB, `${store.bytes} bytes`);
+    assert.deepEqual(as(cluster, 'root', [putOf('other', Buffer.alloc(500_000))]), ['put']);
+  });
+
   it('a record that fits is stored, whatever the pending writes might have stored', () => {
     const cluster = guarded({ quotaBytes: 2 * MiB });
     as(cluster, 'anna', [grant(1n)]);
