@@ -6,7 +6,7 @@
 export { corruptedCopy, corruptField, isUserCodeError, USER_CODE_ERROR } from './common/any-value.js';
 export { compileErrorsOf } from './common/compiled.js';
 export { installerEnvironment } from './common/installer.js';
-export { rounds } from './common/rounds.js';
+export { rounds, shareOf } from './common/rounds.js';
 export { type IssuedFiles, TestCa } from './common/test-ca.js';
 export { userWorld } from './common/user-world.js';
 export { WORKSPACES } from './common/workspaces.js';
