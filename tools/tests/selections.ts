@@ -26,7 +26,6 @@ export const NODE_INTERNALS = [
   'test/users/',
   // These tests cover the loading of modules, and the streams and compression of files.
   'package/first-day.',
-  'package/with-npm.',
   'cli/test/program',
   'serve/dev',
   'backup/backups.',
