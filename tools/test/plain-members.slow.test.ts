@@ -2,12 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
-
-const { withPlainMembers } = (await import(
-  new URL('../../../../../tools/dist/plain-members.js', import.meta.url).href
-)) as {
-  withPlainMembers: (code: string, file: string) => string;
-};
+import { withPlainMembers } from '../plain-members.js';
 
 /**
  * Converts a script's `#private` members to ordinary properties, and returns the converted script. Asserts that both
