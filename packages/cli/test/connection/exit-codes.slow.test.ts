@@ -26,5 +26,6 @@ test('when a member is overloaded, key-value commands exit with code 4 and other
   const { address } = await runEtcd(t, {
     door: (door) => doorWith(door, { read: (_consistency, done) => done(busy) }),
   });
-  assert.deepEqual(await codesOf('-e', address), [4, 4, 1, 1]);
+  // The commands repeat a refused call until their timeout, which must leave a busy machine the time to connect.
+  assert.deepEqual(await codesOf('-e', address, '--timeout', '3s'), [4, 4, 1, 1]);
 });
