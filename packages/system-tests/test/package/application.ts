@@ -86,9 +86,15 @@ async function pack(): Promise<string> {
   return (await run(process.execPath, [path.join('tools', 'dist', 'pack.js'), folder], ROOT)).trim();
 }
 
-/** Returns the path of an archive of the present build. Its directory, archives/, is beside the package's dist/. */
+/**
+ * Returns the path of an archive of the present build. Its directory, archives/, is beside the package's dist/.
+ *
+ * The test runner packs once for all its processes, and names the archive in PACKED_ARCHIVE. So a test must copy these
+ * directories before it changes them.
+ */
 export function packedArchive(): Promise<string> {
-  return (archive ??= pack());
+  const shared = process.env['PACKED_ARCHIVE'];
+  return shared ? Promise.resolve(shared) : (archive ??= pack());
 }
 
 let registry: Promise<string> | undefined;

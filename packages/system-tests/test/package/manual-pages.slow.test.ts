@@ -1,8 +1,9 @@
 /** Messages and alerts send an operator to the manual, and the manual to files. The package must contain both. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { before, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
 
@@ -43,9 +44,10 @@ function citationsIn(folder: string): string[] {
 let unpacked = '';
 before(async () => {
   const archive = await packedArchive();
-  await run('tar', ['-xzf', path.basename(archive)], path.dirname(archive));
-  unpacked = path.join(path.dirname(archive), 'package');
+  unpacked = mkdtempSync(path.join(tmpdir(), 'quorate-unpacked-'));
+  await run('tar', ['-xzf', archive, '--strip-components=1'], unpacked);
 });
+after(() => rmSync(unpacked, { recursive: true, force: true }));
 
 test('no link in the archive is broken', () => {
   const read = (file: string) => readFileSync(path.join(unpacked, file), 'utf8');
