@@ -7,10 +7,24 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
-import { freePorts, ProcessCluster, waitUntil } from '@quorate/testkit';
+import { freePorts, ProcessCluster, shareOf, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { serveCommand } from '../common/support.js';
 import { installApplication, run } from './application.js';
+
+/**
+ * The builds of this run. In this order, the usual seed gets both formats from cheap bundlers. Webpack's minifier takes
+ * longer than all other builds together, and Next.js's build is minified too.
+ */
+const BUILDS = shareOf([
+  'Next.js',
+  ['esbuild', 'cjs', 'minify'],
+  ['webpack', 'cjs'],
+  ['rolldown', 'cjs'],
+  ['rolldown', 'esm', 'minify'],
+  ['esbuild', 'esm'],
+] as const);
+const WITH_NEXT = { skip: !BUILDS.includes('Next.js') && 'the seed chose other builds' };
 
 let cluster: ProcessCluster;
 let withServer: NodeJS.ProcessEnv;
@@ -20,7 +34,7 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-test('a production build of Next.js serves requests from an embedded store', async (t) => {
+test('a production build of Next.js serves requests from an embedded store', WITH_NEXT, async (t) => {
   const application = await installApplication(t, 'next');
   if (application === undefined) return;
   const next = 'node_modules/next/dist/bin/next';
@@ -76,19 +90,11 @@ test('the Keyv adapter works with Keyv 6, even if Keyv 5 is also installed', asy
 });
 
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;
-/** Webpack's minifier takes longer than all other builds together, and Next.js's build is minified too. */
-const BUILDS = [
-  ['esbuild', 'esm'],
-  ['esbuild', 'cjs', 'minify'],
-  ['rolldown', 'esm', 'minify'],
-  ['rolldown', 'cjs'],
-  ['webpack', 'cjs'],
-] as const;
 
 test('an application that uses the package works with bundlers and alternative runtimes', async (t) => {
   const application = await installApplication(t, 'bundlers');
   if (application === undefined) return;
-  for (const [bundler, format, ...mode] of BUILDS) {
+  for (const [bundler, format, ...mode] of BUILDS.filter((build) => build !== 'Next.js')) {
     await t.test(
       `the application runs without node_modules when bundled with ${[bundler, format, ...mode].join(' ')}`,
       async (build) => {

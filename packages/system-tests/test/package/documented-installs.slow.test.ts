@@ -5,13 +5,17 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { shareOf } from '@quorate/testkit';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run, runInstall } from './application.js';
 
-/** A build from git takes over a minute of CPU, so the older npm gets a repository that holds the finished package. */
+/**
+ * A build from git takes over a minute of CPU, so only the newer npm builds, and only in the nightly run. Otherwise npm
+ * gets a repository that holds the finished package. installed.slow.test.ts always runs `prepare` in a fresh clone.
+ */
 const NPMS = [
   { version: '10.9.8', oldestNode: 20, builds: false },
-  { version: '12.2.3', oldestNode: 22, builds: true },
+  { version: '12.2.3', oldestNode: 22, builds: process.env['NIGHTLY'] === 'true' },
 ] as const;
 const SDK = '@aws-sdk/credential-provider-node';
 const GIT_URL = 'git+https://…';
@@ -29,8 +33,11 @@ function documented(page: string, part: string, replacement = part): string {
   return command.replace(part, replacement);
 }
 
-for (const { version, oldestNode, builds } of NPMS) {
+for (const npm of NPMS) {
+  const { version, oldestNode, builds } = npm;
   const skip = Number.parseInt(process.versions.node, 10) < oldestNode && `it needs Node.js ${oldestNode}`;
+  /** The two versions of npm take turns at the ways to install, so that every run tries each command. */
+  const inTurn = (turn: number) => ({ skip: !shareOf(NPMS, turn).includes(npm) && 'the seed chose the other npm' });
 
   describe(`installation with npm ${version}`, { skip }, () => {
     let folder = '';
@@ -71,18 +78,18 @@ for (const { version, oldestNode, builds } of NPMS) {
     });
     after(() => rmSync(folder, { recursive: true, force: true }));
 
-    it('the package tarball can be installed from a clone of the repository', async () => {
+    it('the package tarball can be installed from a clone of the repository', inTurn(0), async () => {
       await install('clone', documented('README.md', '../my-app'));
       await assertWorks('my-app');
     });
 
-    it('the package tarball can be installed in a new project', async () => {
+    it('the package tarball can be installed in a new project', inTurn(1), async () => {
       await shell('new', 'npm init -y');
       await install('new', documented('docs/start.md', 'PATH-OF-THE-ARCHIVE', `"${archive}"`));
       await assertWorks('new');
     });
 
-    it('the package tarball and the AWS SDK can be installed globally for use with systemd', async () => {
+    it('the package tarball and the AWS SDK can be installed globally for use with systemd', inTurn(2), async () => {
       for (const page of ['operating/deploying', 'reference/backup-storage']) {
         await install('clone/archives', documented(`docs/${page}.md`, '/usr/local', `"${at('global')}"`));
       }
@@ -94,7 +101,7 @@ for (const { version, oldestNode, builds } of NPMS) {
       assert.equal(await shell('global', 'node sdk.cjs'), 'function\n');
     });
 
-    it('the package can be installed from a git URL', async (t) => {
+    it('the package can be installed from a git URL', inTurn(3), async (t) => {
       assert.equal(documented('docs/start.md', GIT_URL), documented('README.md', GIT_URL));
       if (!existsSync(path.join(ROOT, '.git'))) return t.skip('this is not a git repository');
       const { href } = pathToFileURL(builds ? ROOT : await commitArchive());

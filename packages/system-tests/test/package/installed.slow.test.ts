@@ -21,7 +21,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { installerEnvironment, ProcessCluster, WORKSPACES } from '@quorate/testkit';
+import { installerEnvironment, ProcessCluster, shareOf, WORKSPACES } from '@quorate/testkit';
 import { loadDeclarations, programExportingResults } from './exported-results.js';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
@@ -338,14 +338,14 @@ test('a TypeScript project with default settings can export the result of any pu
   const entries = readdirSync(types).map((file) => path.join(types, file));
   const whole = loadDeclarations(entries);
 
-  for (const entry of entries) {
+  for (const [turn, entry] of entries.entries()) {
     const name = path.basename(entry, '.d.ts');
     const specifier = { index: 'quorate', browser: 'quorate/client' }[name] ?? `quorate/${name}`;
     const source = programExportingResults(whole, specifier, entry);
     assert.match(source, /^(index|client|browser|testing)$/.test(name) ? /'channel'.*'subscribe'/ : /export const/);
 
     // Each program is compiled alone, because the compiler would borrow names from another entry point.
-    for (const file of name === 'browser' ? ['browser.mts'] : [`${name}.mts`, `${name}.cts`]) {
+    for (const file of name === 'browser' ? ['browser.mts'] : shareOf([`${name}.mts`, `${name}.cts`], turn)) {
       const compilerOptions = {
         types: ['node'],
         customConditions: name === 'browser' ? ['browser'] : [],

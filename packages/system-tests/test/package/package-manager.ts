@@ -20,10 +20,13 @@ export interface PackageManager {
   /** The arguments that run a program with the project's packages. */
   readonly exec: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
+  /** Whether the scenario includes its costliest step, which starts three members. */
+  readonly startsMembers: boolean;
 }
 
 /** Runs the scenario, and returns the project's directory. */
-export async function usePackage(t: TestContext, { program, add, exec, env }: PackageManager): Promise<string> {
+export async function usePackage(t: TestContext, manager: PackageManager): Promise<string> {
+  const { program, add, exec, env, startsMembers } = manager;
   const project = emptyProject(t);
   cpSync(PROGRAMS, project, { recursive: true });
   await runInstall(program, [...add, `quorate@file:${await packedArchive()}`], project, env);
@@ -39,7 +42,12 @@ export async function usePackage(t: TestContext, { program, add, exec, env }: Pa
     assert.equal(await execute('node', 'embedded.mjs'), 'directory blue\nfile blue\ntakeover blue\n');
   });
 
-  await t.test('the command line works against three installed members', async (step) => {
+  await t.test('the package manager runs the command line', async () => {
+    assert.match(await execute('quorate', '--version'), /^\d+\.\d+\.\d+\n$/);
+  });
+
+  const skip = !startsMembers && 'the seed chose the other package manager';
+  await t.test('the command line works against three installed members', { skip }, async (step) => {
     // The members start without the package manager, which would not pass on a SIGKILL.
     writeFileSync(path.join(project, 'locator.cjs'), LOCATOR);
     const [options, file] = JSON.parse(await execute('node', 'locator.cjs')) as [string, string];

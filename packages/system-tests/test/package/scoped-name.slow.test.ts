@@ -10,6 +10,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
+import { shareOf } from '@quorate/testkit';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
 
@@ -68,7 +69,7 @@ describe('the package under a scoped name', () => {
     assert.equal(await run('dist/programs/quorate.js', ['--version'], home), `${manifest.version}\n`);
   });
 
-  for (const { title, argument, imported } of INSTALLS) {
+  for (const { title, argument, imported } of shareOf(INSTALLS)) {
     describe(`installed ${title}`, () => {
       let project = '';
 

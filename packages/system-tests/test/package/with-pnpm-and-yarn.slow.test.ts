@@ -3,9 +3,13 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { shareOf } from '@quorate/testkit';
 import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { emptyProject, run, runInstall } from './application.js';
 import { usePackage } from './package-manager.js';
+
+/** The usual seed chooses Yarn, whose patches reach the members' files. */
+const WITH_MEMBERS = shareOf(['yarn', 'pnpm']);
 
 /** Installs a package manager, and returns its directory. */
 async function installed(t: TestContext, name: string): Promise<string> {
@@ -25,6 +29,7 @@ test('the package works under pnpm', { skip: WITHOUT_SHELL }, async (t) => {
     program: path.join(home, 'node_modules', '.bin', 'pnpm'),
     add: ['add', '--registry', await registry(home), '--store-dir', path.join(home, 'store')],
     exec: ['exec'],
+    startsMembers: WITH_MEMBERS.includes('pnpm'),
   });
 });
 
@@ -35,6 +40,7 @@ test("the package works under Yarn with Plug'n'Play", { skip: WITHOUT_SHELL }, a
     program: path.join(home, 'node_modules', '.bin', 'yarn'),
     add: ['add'],
     exec: ['exec'],
+    startsMembers: WITH_MEMBERS.includes('yarn'),
     env: {
       YARN_NPM_REGISTRY_SERVER: address.href.replace(/\/$/, ''),
       YARN_UNSAFE_HTTP_WHITELIST: address.hostname,
