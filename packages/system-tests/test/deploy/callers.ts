@@ -3,10 +3,12 @@ import assert from 'node:assert/strict';
 import { Agent } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect, createSecureContext, type SecureContextOptions } from 'node:tls';
-import { type HttpCall, type HttpResult, httpCall, type ProcessCluster } from '@quorate/testkit';
+import { type HttpCall, type HttpResult, httpCall, type ProcessCluster, shareOf } from '@quorate/testkit';
 
-export const MODES = ['plain', 'with TLS and users'] as const;
+export const MODES = ['with TLS and users', 'plain'] as const;
 export type Mode = (typeof MODES)[number];
+/** The modes in which this run starts members. The usual seed chooses TLS, which uses more of the shipped files. */
+export const CHOSEN_MODES: readonly Mode[] = shareOf(MODES);
 
 export type Caller = (call: HttpCall) => Promise<HttpResult>;
 

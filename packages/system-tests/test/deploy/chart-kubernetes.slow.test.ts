@@ -7,6 +7,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
+import { shareOf } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
 import { CHART_README } from '../common/example-cluster.js';
@@ -15,6 +16,7 @@ import { Namespace } from './namespace.js';
 import { CHART, DEPLOY } from './tools.js';
 
 const RESTARTING = 'podAnnotations.changed=once';
+const OLD_CHARTS = frozenVersions('chart');
 const skip = skipWithout('kube-apiserver') || skipWithout('helm') || skipWithout('go');
 let folder: string;
 let plane: ControlPlane;
@@ -159,7 +161,7 @@ function upgrades(): void {
     assert.equal(await space.field('pvc/data-quorate-2', '.spec.resources.requests.storage'), '16Gi');
   });
 
-  for (const version of frozenVersions('chart')) {
+  for (const version of shareOf(OLD_CHARTS)) {
     it(`upgrading from chart ${version} preserves Helm values, volumes and secrets`, async (t) => {
       const space = await open(t);
       unpack('chart', version, path.join(folder, version));
@@ -174,7 +176,9 @@ function upgrades(): void {
       assert.match(await space.field('pod/quorate-0', '.spec.affinity'), /podAntiAffinity/);
       assert.equal(await space.field('serviceaccount/quorate', '.metadata.name'), 'quorate');
     });
+  }
 
+  for (const version of shareOf(OLD_CHARTS, 1)) {
     it(`an open release of chart ${version} is upgraded only with trustedNetwork`, async (t) => {
       const space = await open(t);
       const chart = path.join(folder, `open-${version}`);
@@ -403,7 +407,7 @@ describe('Helm chart on Kubernetes', { skip, concurrency: 2 }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
     await plane.start();
-    await plane.addVolumes(102 + 4 * frozenVersions('chart').length);
+    await plane.addVolumes(102 + 4 * OLD_CHARTS.length);
   });
   after(async () => {
     await plane.stop();

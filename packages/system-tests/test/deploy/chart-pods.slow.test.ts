@@ -1,4 +1,4 @@
-/** Runs the chart's pods and jobs through monitoring, backups and restores, once plain and once with TLS and users. */
+/** Runs the chart's pods and jobs through monitoring, backups and restores, plain or with TLS and users. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { STEADY_ELECTION_MS, shortLived } from '@quorate/testkit';
 import { expectStatus } from '../common/support.js';
-import { callerWith, MODES } from './callers.js';
+import { CHOSEN_MODES, callerWith } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';
 import type { Pods } from './pods.js';
@@ -159,7 +159,7 @@ async function survivesEverything(installed: Installed): Promise<void> {
   await expectKey(pods, 'quorate-0', 'uploaded');
 }
 
-for (const mode of MODES) {
+for (const mode of CHOSEN_MODES) {
   test(`${mode}: a Helm release can be monitored, backed up and restored`, ON_LINUX, (t) =>
     withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY, ...AUDITED], async (installed) => {
       await t.test('pods start on the first attempt and log no configuration warnings', () => {

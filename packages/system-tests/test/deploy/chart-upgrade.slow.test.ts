@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
-import { SHORT_LIVED_NODE } from '@quorate/testkit';
+import { SHORT_LIVED_NODE, shareOf } from '@quorate/testkit';
 import { previousRelease, unpack } from '@quorate/testkit/releases/frozen';
 import { Programs } from '../common/programs.js';
 import { expectStatus, underLoad, writesGoOn } from '../common/support.js';
@@ -16,11 +16,11 @@ import { CHART, toolFor } from './tools.js';
 
 const OLD_IMAGE = ['--set', 'image.tag=previous'];
 const RELEASES = {
-  'an open release': { before: [], after: VALUES.plain },
   'a release with users': { before: ['--set', 'auth.enabled=true'], after: ['--set', 'auth.enabled=true'] },
+  'an open release': { before: [], after: VALUES.plain },
 };
 
-for (const [name, { before, after }] of Object.entries(RELEASES)) {
+for (const [name, { before, after }] of shareOf(Object.entries(RELEASES))) {
   test(`${name} gets the new chart, and then the new image, one pod at a time`, ON_LINUX, async (t) => {
     const helm = toolFor(t, 'helm');
     if (helm === undefined) return;

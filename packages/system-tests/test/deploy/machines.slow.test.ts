@@ -12,7 +12,7 @@ import { parseEnv } from 'node:util';
 import { ProcessCluster, STEADY_ENV, shortLived } from '@quorate/testkit';
 import { parse } from 'yaml';
 import { expectStatus, shortLivedCommand } from '../common/support.js';
-import { type Caller, callerWith, keepsOut, MODES } from './callers.js';
+import { type Caller, CHOSEN_MODES, callerWith, keepsOut } from './callers.js';
 import { type Env, Network, ON_LINUX, Place } from './places.js';
 import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';
 
@@ -145,7 +145,7 @@ async function makeCertificates(folder: string, user: number): Promise<Caller> {
   return callerWith({ tls: { ca, cert, key } });
 }
 
-for (const mode of MODES) {
+for (const mode of CHOSEN_MODES) {
   test(
     `${mode}: a cluster managed by systemd recovers from a lost disk and can be restored from a backup`,
     ON_LINUX,

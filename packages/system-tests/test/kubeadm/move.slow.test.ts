@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { waitUntil } from '@quorate/testkit';
+import { shareOf, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { ControlPlaneNode, KUBERNETES, SLOW_STEP_MS } from './control-plane.js';
 
@@ -195,6 +195,8 @@ async function thereAndBack(t: TestContext, size: number): Promise<void> {
 describe('migrating a kubeadm cluster', {
   skip: skipWithout('kube-apiserver') || skipWithout('go'),
 }, () => {
-  it('preserves every object when there is one control-plane node', (t) => thereAndBack(t, 1));
-  it('preserves every object when there are three control-plane nodes', (t) => thereAndBack(t, 3));
+  for (const size of shareOf([3, 1])) {
+    const nodes = size === 1 ? 'is one control-plane node' : 'are three control-plane nodes';
+    it(`preserves every object when there ${nodes}`, (t) => thereAndBack(t, size));
+  }
 });
