@@ -19,7 +19,7 @@ function machine(t: TestContext) {
   return {
     point: at('point'),
     start: async (name: string, place = 'point', more: Partial<OpenOptions> = {}) => {
-      const backup = { url: pathToFileURL(at(place)).href, keyFile: 'none' };
+      const backup = { url: pathToFileURL(at(place)).href, keyFile: 'none', intervalMs: 100 };
       const member = await open({ dir: at(name), backup, restore: 'never', trace: { event: () => {} }, ...more });
       members.push(member);
       const status = () => member.cluster.status().backup;
@@ -158,6 +158,8 @@ for (const found of ['an older copy', 'only metadata', 'everything'] as const) {
     await first.isOk();
     const join: OpenOptions['join'] = (request) => first.member.cluster.add({ ...request, promoteWhenCaughtUp: false });
     const learner = await start('b', 'point', { ...b, join });
+    // An upload of the join would rename its file while the directory is copied.
+    await first.isOk();
     const filter = (file: string) => found !== 'only metadata' || !/[\\/](?:log|full)/.test(path.relative(point, file));
     cpSync(point, path.join(point, '../other'), { recursive: true, filter });
     await first.isOk();
