@@ -58,6 +58,8 @@ export class Page {
 
 export class ExampleCluster {
   readonly folder = mkdtempSync(path.join(tmpdir(), 'quorate-example-'));
+  /** Whether paste() repeats a block that may destroy something. */
+  pastesTwice = true;
   readonly #ports: readonly number[];
   readonly #shell: ChildProcessWithoutNullStreams;
   #output = '';
@@ -123,7 +125,7 @@ export class ExampleCluster {
    */
   async paste(commands: string, options?: { mayFail: boolean }): Promise<string> {
     const output = await this.run(commands, options);
-    if (!mayDestroy(commands)) return output;
+    if (!this.pastesTwice || !mayDestroy(commands)) return output;
 
     await this.run(commands, { mayFail: true });
     const unnamed = await this.run('for pid in $(jobs -pr); do grep -qsx $pid *.pid || echo $pid; done');

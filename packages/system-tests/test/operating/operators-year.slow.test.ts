@@ -8,6 +8,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { open } from '@quorate/member';
+import { shareOf } from '@quorate/testkit';
 import { ExampleCluster, MAY_MOUNT, NAMES, Page, WITH_SHELL } from '../common/example-cluster.js';
 
 /** The state that every member must have after each step. */
@@ -361,11 +362,14 @@ test(
   WITH_SHELL,
   async (t) => {
     const cluster = await ExampleCluster.empty(t);
+    // Each step needs the steps before it, so all run, and a share of them pastes its blocks twice.
+    const repeating = shareOf(YEAR).map(([title]) => title);
     let isUnfinished = false;
     for (const [title, name, step] of YEAR) {
       const skip = step === fullDisk && !MAY_MOUNT && 'needs a mount namespace';
       await t.test(title, { skip }, async () => {
         isUnfinished = true;
+        cluster.pastesTwice = repeating.includes(title);
         await step(cluster, pageOf(name));
         await isAsExpected(cluster);
         await put(cluster, `after ${step.name}`, 'written');
