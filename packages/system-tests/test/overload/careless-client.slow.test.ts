@@ -1,5 +1,6 @@
 /**
- * Sends a careless client to every route, gRPC method and call of the web page, so that a new one is covered by itself.
+ * Sends a careless client to the routes, gRPC methods and calls of the web page: to all in the nightly run, and
+ * otherwise to a share. The list comes from the server, so that a new one is covered by itself.
  */
 
 import assert from 'node:assert/strict';
@@ -10,7 +11,7 @@ import { it, type TestContext } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, TestCa, waitUntil } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, shareOf, TestCa, waitUntil } from '@quorate/testkit';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { shortLivedCommand } from '../common/support.js';
@@ -50,11 +51,21 @@ async function burden(client: CarelessClient, target: Target, isHttp2: boolean):
   await Promise.all(inputs.map((input) => client.send(target, input, isHttp2)));
 }
 
+/** Returns the watches and the reads of ranges. A share has one of each, because the watches fill the budget. */
+function floodTargets(turn: number): readonly Target[] {
+  const all = allTargets();
+  const chosen = [/^\/(?:etcdserverpb\.Watch|v3\/watch)/, /^\/etcdserverpb\.KV\/Range/].flatMap((paths) => {
+    const alike = all.filter((one) => paths.test(one.path));
+    return shareOf(alike, turn);
+  });
+  return all.filter((one) => chosen.includes(one));
+}
+
 /**
  * Thousands of small requests at once, and enough large ones to exceed the heap, where the member keeps them for long.
  */
 async function flood(client: CarelessClient, targets: readonly Target[]): Promise<void> {
-  for (const target of targets.filter((one) => /^\/(?:etcdserverpb\.(?:Watch|KV\/Range)|v3\/watch)/.test(one.path))) {
+  for (const target of targets) {
     client.reconnect();
     await Promise.all(Array.from({ length: 1500 }, () => client.send(target, 'greedy', true)));
     client.reconnect();
@@ -101,7 +112,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
   const clients = [undefined, anna].map((token) => new CarelessClient(port, ca.pair.cert, token));
   t.after(() => clients.map((client) => client.close()));
 
-  const targets = allTargets();
+  const targets = shareOf(allTargets());
   for (const [index, target] of targets.entries()) {
     for (const [turn, client] of clients.entries()) {
       // Each HTTP target gets one of the two callers over HTTP/2.
@@ -110,7 +121,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
       await waitUntil(() => client.heldBytes <= PROBE_BYTES + (turn === 0 ? STRANGER_BYTES : limit), what);
     }
   }
-  for (const client of clients) await flood(client, targets);
+  for (const [turn, client] of clients.entries()) await flood(client, floodTargets(turn));
 
   // An operator's work succeeds while the careless client holds all that it can.
   assert.ok((await requestBytes(leader, 'used')) > limit / 2);
