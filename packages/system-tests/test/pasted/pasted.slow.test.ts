@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { moveAdvice } from '@quorate/cli/etcd-command/move-advice';
-import type { ProcessCluster } from '@quorate/testkit';
+import { type ProcessCluster, shareOf } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Page } from '../common/example-cluster.js';
@@ -75,9 +75,13 @@ describe("pasting the manual's commands", { skip }, () => {
     .filter((commands) => !ofManual.some((block) => block.commands === commands))
     .map((commands) => ({ place: 'a message', commands, functions: '' }));
   const blocks = [...ofManual, ...ofMessages];
-  for (const block of blocks.filter(({ commands }) => !ON_PURPOSE.has(commands))) {
+  const checked = blocks.filter(({ commands }) => !ON_PURPOSE.has(commands));
+  // Every block is pasted twice. Failures take two more pastes for each command, so only a share gets them.
+  const withFailures = shareOf(checked);
+  for (const block of checked) {
+    const hasFailures = withFailures.includes(block);
     it(`${block.place} loses nothing: ${block.commands.slice(0, 50).split('\n')[0]}`, async () => {
-      assert.deepEqual(await reader.lossesOf(block), []);
+      assert.deepEqual(await reader.lossesOf(block, { hasFailures }), []);
     });
   }
 

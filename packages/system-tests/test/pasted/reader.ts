@@ -40,8 +40,8 @@ export class Reader {
     return reader;
   }
 
-  /** Returns a sentence for each loss. */
-  async lossesOf(block: Commands): Promise<readonly string[]> {
+  /** Returns a sentence for each loss. `hasFailures` adds a paste for each command, in which that command fails. */
+  async lossesOf(block: Commands, { hasFailures = true } = {}): Promise<readonly string[]> {
     const losses: string[] = [];
     const tried = new Set<string>();
     let output = '';
@@ -67,8 +67,8 @@ export class Reader {
       if (!first.hasSucceeded || tried.has(course)) continue;
       tried.add(course);
 
-      losses.push(...(await this.#pasteAgain(block, written)));
-      losses.push(...(await this.#lossesAfterFailure(block, world, first.calls)));
+      losses.push(...(await this.#pasteAgain(block, written, hasFailures)));
+      if (hasFailures) losses.push(...(await this.#lossesAfterFailure(block, world, first.calls)));
     }
 
     if (tried.size === 0) losses.push(`it succeeds in no situation of worlds.sh${output}`);
@@ -128,7 +128,11 @@ export class Reader {
   }
 
   /** Pastes the block later: as it is, with each command failing, and after an edit of each file that it wrote. */
-  async #pasteAgain(block: Commands, written: readonly (readonly [string, string])[]): Promise<readonly string[]> {
+  async #pasteAgain(
+    block: Commands,
+    written: readonly (readonly [string, string])[],
+    hasFailures: boolean,
+  ): Promise<readonly string[]> {
     this.machine.passTime();
     this.machine.save('later');
     await this.#ask('put', 'config/limit', 'newer');
@@ -141,7 +145,7 @@ export class Reader {
     losses.push(...displaced.map(([file]) => `it takes ${file} from its member`));
     if ((await this.#ask('get', 'config/limit')) !== 'newer\n') losses.push('it overwrites a newer value');
 
-    for (const call of second.calls.filter((one) => !NEVER_FAILS.test(one))) {
+    for (const call of second.calls.filter((one) => hasFailures && !NEVER_FAILS.test(one))) {
       this.machine.enter('later');
       losses.push(...this.#paste(block, isAny, call).faults.map((fault) => `if "${call}" fails, ${fault}`));
     }
