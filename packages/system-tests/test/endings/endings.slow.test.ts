@@ -12,7 +12,7 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { op, type Store } from '@quorate/api';
-import { waitUntil } from '@quorate/testkit';
+import { shareOf, waitUntil } from '@quorate/testkit';
 import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
 import { CALLS, type CallName, type Probe } from './calls.js';
 import { WAYS, type Way, type WayName } from './ways.js';
@@ -277,10 +277,12 @@ async function check(t: TestContext, way: WayName, ending: Ending, cells: Cells)
 }
 
 describe('a program learns of the end of a long-running call', { concurrency: 6 }, () => {
-  for (const [name, ending] of Object.entries(ENDINGS)) {
-    for (const way of Object.keys(WAYS) as WayName[]) {
+  for (const [turn, [name, ending]] of Object.entries(ENDINGS).entries()) {
+    const ways = (Object.keys(WAYS) as WayName[]).flatMap((way) => {
       const cells = ending[way];
-      if (typeof cells === 'string') continue;
+      return typeof cells === 'string' ? [] : [{ way, cells }];
+    });
+    for (const { way, cells } of shareOf(ways, turn)) {
       test(`${name}, ${way}`, { skip: way === 'shared' && WITHOUT_SOCKET_FILES }, (t) => check(t, way, ending, cells));
     }
   }

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '@quorate/member';
+import { shareOf } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { bringAllBack, startCluster, underLoad } from '../common/support.js';
 
@@ -45,7 +46,7 @@ async function runAdvice(message: string): Promise<void> {
   assert.equal(code, 0, err);
 }
 
-for (const first of ['lock-', 'wal', 'identity']) {
+for (const first of shareOf(['lock-', 'wal', 'identity'])) {
   test(`a member prints a working restore command when its files are deleted (${first}* deleted first)`, async (t) => {
     const cluster = await startCluster({ size: 1 });
     t.after(() => cluster.stop());
@@ -77,7 +78,7 @@ test('a member that exits because its data directory was deleted can rejoin afte
   });
 });
 
-for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_BOOTSTRAP_EXPECT: '3' }]) {
+for (const env of shareOf([{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_BOOTSTRAP_EXPECT: '3' }])) {
   test(`a cluster can be restored after all of its data directories are deleted (${JSON.stringify(env)})`, async (t) => {
     const cluster = await startCluster({ size: 3, env });
     t.after(() => cluster.stop());

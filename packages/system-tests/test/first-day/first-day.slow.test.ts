@@ -1,7 +1,7 @@
 /** Starts three machines with the commands of the help and the manual, and then with one mistake at a time. */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { waitUntil } from '@quorate/testkit';
+import { shareOf, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Page } from '../common/example-cluster.js';
 import { Machines, type Started, WITHOUT_MACHINES } from './machines.js';
@@ -113,7 +113,7 @@ describe('first-time setup', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
     await expectOneCluster(machines, members);
   });
 
-  for (const [name, { typed, before, says, isOpen, at = NUMBERS }] of Object.entries(MISTAKES)) {
+  for (const [name, { typed, before, says, isOpen, at = NUMBERS }] of shareOf(Object.entries(MISTAKES))) {
     it(`${says === undefined ? 'the members form one cluster' : 'a configuration mistake is reported'}: ${name}`, async (t) => {
       const machines = await machinesWithSecrets(t);
       for (const n of NUMBERS) await machines.run(n - 1, before?.(n) ?? '');
