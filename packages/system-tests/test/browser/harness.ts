@@ -12,7 +12,7 @@ import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClientStore } from '@quorate/client';
-import type { ProcessMember } from '@quorate/testkit';
+import { type ProcessMember, shareOf } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { launch, openTab, type TabOptions } from './browser.js';
@@ -94,13 +94,14 @@ export function tabTest(name: string, body: (visit: Visit) => Promise<void>): vo
   });
 }
 
-/** Defines a test for each mode. */
+/** Defines a test for each mode in the nightly run, and otherwise for the mode that the seed chooses. */
 export function browserTest(
   name: string,
   body: (visit: SiteVisit) => Promise<void>,
   modes: readonly Mode[] = ['plain', 'secure'],
 ): void {
-  for (const mode of modes) {
+  // The turn comes from the name, so that a test has the same mode whichever other files run.
+  for (const mode of shareOf(modes, name.length)) {
     tabTest(`${name} (${mode})`, async ({ t, openUrl }) => {
       const starting = sites.get(mode) ?? Site.start(mode);
       sites.set(mode, starting);
