@@ -4,13 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { installerEnvironment } from '@quorate/testkit/common/installer';
-import { type Page, screenshot, tabTest } from './harness.js';
+import { type Page, screenshot, tabTest } from '../browser/harness.js';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
 const SITE = path.join(ROOT, 'tools/site/dist/site');
@@ -48,7 +49,12 @@ const CELL_PIXELS_MIN = 200;
 async function serve(t: TestContext): Promise<string> {
   const options = { cwd: ROOT, env: installerEnvironment() };
   const child = spawn(process.execPath, ['tools/tasks/main.mjs', 'docs'], options);
-  t.after(() => child.kill());
+  const exited = once(child, 'exit');
+  // A child's CPU time counts for the file that runs when it exits.
+  t.after(async () => {
+    child.kill();
+    await exited;
+  });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += String(text)));
   for await (const line of createInterface({ input: child.stdout })) {
