@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BasicStore } from '../../src/store/basic-store.js';
-import { STORES } from '../stores.js';
+import { shareOfStores } from '../store-shares.js';
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(2)) {
   test(`current() waits for puts and deletions: ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     const { store, other } = opened;

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import { shareOfStores } from '../store-shares.js';
 import { type Opened, STORES } from '../stores.js';
 
 /** A lease of this length needs no renewal during a test. */
@@ -63,7 +64,9 @@ function costsOf(t: TestContext, ...stores: readonly Store[]): Costs {
   return costs;
 }
 
-for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.startsWith('a client of Quorate'))) {
+const KINDS = STORES.filter(({ mode, name }) => mode === 'plain' || name.startsWith('a client of Quorate'));
+
+for (const kind of shareOfStores(2, KINDS)) {
   describe(`the cost of locks on ${kind.name}`, { skip: kind.skip }, () => {
     const isEtcd = kind.name.includes('etcd');
     let opened: Opened;

@@ -6,7 +6,8 @@ import { TestProcess } from '@quorate/member/serving';
 import { type TestStore, testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { pause } from '../../src/common/clock.js';
-import { openMember, STORES } from '../stores.js';
+import { shareOfStores } from '../store-shares.js';
+import { openMember } from '../stores.js';
 
 const START = Date.UTC(2030, 0, 1);
 const MINUTE_MS = 60_000;
@@ -369,7 +370,7 @@ test('a run starts and is recorded even if the store is full', async (t) => {
   assert.deepEqual([(await schedule.status())?.runs[0]?.error, count], [undefined, 0]);
 });
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(0)) {
   test(`a schedule can be listed, triggered and destroyed on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     const { store, other } = opened;

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { open } from '@quorate/library/sharing/open';
-import { STORES } from '../stores.js';
+import { shareOfStores } from '../store-shares.js';
 
 const KEEP_MS = 30 * 86_400_000;
 const DIFFERS = { kind: 'conflict', code: 'input-differs' };
@@ -29,7 +29,7 @@ async function checkLifetime(root: Store): Promise<void> {
   }
 }
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(1)) {
   test(`one of two concurrent inputs is applied, and kept for 30 days: ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {

@@ -5,9 +5,12 @@ import { Store } from '@quorate/api';
 import { Client, connect } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { shareOfStores } from '../../store-shares.js';
 import { addUser, openClients, STORES } from '../../stores.js';
 
-for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
+const WITH_USERS = STORES.filter(({ mode }) => mode === 'with users');
+
+for (const kind of shareOfStores(2, WITH_USERS)) {
   test(`the jobs in a group run in order and respect the rate limit on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {

@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
-import { STORES } from '../../stores.js';
+import { shareOfStores } from '../../store-shares.js';
 import { shortenPages } from './short-pages.js';
 
 shortenPages();
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(0)) {
   test(`the jobs in a long queue run in priority order on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());

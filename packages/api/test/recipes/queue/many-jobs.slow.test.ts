@@ -6,7 +6,8 @@ import { type JobState, op, type Queue, Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
-import { addUser, openClients, openMember, STORES } from '../../stores.js';
+import { shareOfStores } from '../../store-shares.js';
+import { addUser, openClients, openMember } from '../../stores.js';
 import { keysLeft } from './parts.js';
 import { fillQueue, meter } from './random-queues.js';
 
@@ -83,7 +84,7 @@ test('changing all jobs leaves the keys that changing each job leaves', async (t
   }
 });
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(0)) {
   describe(kind.name, { skip: kind.skip }, () => {
     test('retryAll() keeps the order of jobs and of groups, and removeAll() leaves no job', async (t) => {
       const opened = await kind.open();

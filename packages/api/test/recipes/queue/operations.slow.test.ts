@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { JobState, Queue } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import { STORES } from '../../stores.js';
+import { shareOfStores } from '../../store-shares.js';
 
 async function listed(queue: Queue<unknown>, state?: JobState): Promise<readonly string[]> {
   const jobs: string[] = [];
@@ -11,7 +11,7 @@ async function listed(queue: Queue<unknown>, state?: JobState): Promise<readonly
   return jobs;
 }
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(1)) {
   test(`a queue supports counting, listing, pausing and removing jobs on ${kind.name}`, {
     skip: kind.skip,
   }, async (t) => {

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
-import { type Opened, STORES } from '../../stores.js';
+import { shareOfStores } from '../../store-shares.js';
+import { type Opened } from '../../stores.js';
 import { keysLeft, prepareAll } from './parts.js';
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(2)) {
   describe(kind.name, { skip: kind.skip }, () => {
     let opened: Opened;
     before(async () => void (opened = await kind.open()));

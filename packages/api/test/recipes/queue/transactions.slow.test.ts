@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { JobError, type Operation, op, type StoreError, when } from '@quorate/api';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
-import { type Opened, openClients, openMember, STORES, type StoreKind } from '../../stores.js';
+import { shareOfStores } from '../../store-shares.js';
+import { type Opened, openClients, openMember, type StoreKind } from '../../stores.js';
 
 async function addsMany({ store, other }: Opened): Promise<void> {
   const queue = store.queue<number | string>('app/many');
@@ -96,7 +97,7 @@ async function completes({ store, other }: Opened, kind: StoreKind): Promise<voi
   );
 }
 
-for (const kind of STORES) {
+for (const kind of shareOfStores(2)) {
   test(`jobs are added and completed atomically with other writes on ${kind.name}`, { skip: kind.skip }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());

@@ -1,0 +1,17 @@
+/** Chooses the kinds of store for a test that is too costly to run at all of them each time. */
+import { shareOf } from '@quorate/testkit';
+import { STORES, type StoreKind } from './stores.js';
+
+function familyOf({ hasServer, name }: StoreKind): string {
+  if (!hasServer) return 'in this process';
+  return name.includes('etcd') ? 'etcd' : 'Quorate';
+}
+
+/**
+ * Returns a share of the stores in this process, of the clients of Quorate, and of the clients of etcd, because the
+ * recipes take a different path at each. Files pass different turns, so that one run meets every kind.
+ */
+export function shareOfStores(turn: number, kinds: readonly StoreKind[] = STORES): readonly StoreKind[] {
+  const families = [...new Set(kinds.map(familyOf))].map((one) => kinds.filter((kind) => familyOf(kind) === one));
+  return families.flatMap((family) => shareOf(family, turn));
+}
