@@ -10,7 +10,7 @@ import { runInNewContext } from 'node:vm';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { type MemberStore, open } from '@quorate/member';
-import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { EtcdServers, QUORATE_ETCD, shareOf, waitUntil } from '@quorate/testkit';
 import { ROUNDS } from './leak-rounds.js';
 
 setFlagsFromString('--expose-gc');
@@ -55,7 +55,7 @@ async function inLanes(count: number, round: (lane: number) => Promise<unknown>)
   await Promise.all(lanes);
 }
 
-for (const kind of ['an embedded store', 'a client']) {
+for (const [turn, kind] of ['an embedded store', 'a client'].entries()) {
   describe(`memory usage of ${kind}`, () => {
     let root: string;
     let servers: EtcdServers | undefined;
@@ -82,7 +82,7 @@ for (const kind of ['an embedded store', 'a client']) {
       rmSync(root, { recursive: true });
     });
 
-    for (const [name, round] of Object.entries(ROUNDS)) {
+    for (const [name, round] of shareOf(Object.entries(ROUNDS), turn)) {
       test(`repeated use of ${name} does not leak memory`, () =>
         assertNoGrowth(60, ROUND_BYTES_MAX, async (count) => {
           await inLanes(count, (lane) => round(store, `${name}/${100 + lane}`));
