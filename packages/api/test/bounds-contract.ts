@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Operation, op, type StoreError, when } from '@quorate/api';
-import type { Opened } from './stores.js';
+import type { Opened } from './local-stores.js';
 
 const HOUR_MS = 3_600_000;
 

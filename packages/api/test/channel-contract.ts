@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { op, type SubscribeOptions, when } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { z } from 'zod';
-import type { Opened, StoreKind } from './stores.js';
+import type { Opened, StoreKind } from './local-stores.js';
 
 export function testChannels(kind: StoreKind, opened: () => Opened): void {
   /** Subscribes in the other process. The returned function waits for that many messages, gaps and errors. */

@@ -1,5 +1,5 @@
 /** Runs the contract against the store for tests. */
 import { testContract } from './contract.js';
-import { STORES } from './stores.js';
+import { localStoresIn } from './local-stores.js';
 
-for (const kind of STORES) if (kind.isVirtual) testContract(kind);
+testContract(localStoresIn('plain').forTests);

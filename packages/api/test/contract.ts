@@ -10,8 +10,8 @@ import { waitUntil } from '@quorate/testkit';
 import { testBounds } from './bounds-contract.js';
 import { testChannels } from './channel-contract.js';
 import { testExpiries } from './expiry-contract.js';
+import type { Opened, StoreKind } from './local-stores.js';
 import { testMemos } from './memo-contract.js';
-import { type Opened, type StoreKind } from './stores.js';
 import { testTransactions } from './transact-contract.js';
 import { testValues } from './values-contract.js';
 

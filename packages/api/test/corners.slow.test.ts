@@ -10,7 +10,8 @@ import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { z } from 'zod';
 import { EmulatedWrite } from '../src/store/emulated-write.js';
-import { MODES, openClients, openMember, testStoreIn } from './stores.js';
+import { MODES, openMember, testStoreIn } from './local-stores.js';
+import { openClients } from './stores.js';
 
 function wait({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));

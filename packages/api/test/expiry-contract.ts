@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
-import type { Opened } from './stores.js';
+import type { Opened } from './local-stores.js';
 
 const HOUR_MS = 3_600_000;
 

@@ -12,7 +12,8 @@ import { restore } from '@quorate/member';
 import { testStore } from '@quorate/member/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD } from '@quorate/testkit';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { openClients, testStoreIn } from './stores.js';
+import { testStoreIn } from './local-stores.js';
+import { openClients } from './stores.js';
 
 /** The description of each failure's error, by the failure's name. */
 export type Results = Map<string, string>;

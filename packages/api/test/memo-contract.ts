@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';
-import type { Opened } from './stores.js';
+import type { Opened } from './local-stores.js';
 
 /** The deadline is long, because a slow machine would otherwise turn hits into misses. */
 const OPTIONS = { bytesMax: 32_768, ttlMs: 3_600_000, deadlineMs: 30_000 };

@@ -5,7 +5,8 @@ import type { Run, Store } from '@quorate/api';
 import type { MovableClock } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { z } from 'zod';
-import { type Opened, STORES } from './stores.js';
+import type { Opened } from './local-stores.js';
+import { STORES } from './stores.js';
 
 const Settings = z.object({ theme: z.enum(['dark', 'light']), visits: z.number().default(0) });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { op, type Store, StoreError } from '@quorate/api';
-import { STORES } from './stores.js';
+import { localStoresIn } from './local-stores.js';
 
 async function drain(items: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of items);
@@ -47,7 +47,8 @@ const afterClose = (store: Store): Record<string, () => Promise<unknown>> => ({
   closedStatus: () => store.scheduled('a').status(),
 });
 
-for (const kind of STORES.filter(({ name }) => ['a member in this process', 'a shared directory'].includes(name))) {
+const { member, shared } = localStoresIn('plain');
+for (const kind of [member, shared]) {
   test(`every rejection includes the caller in its stack trace: ${kind.name}`, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());

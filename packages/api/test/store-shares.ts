@@ -1,6 +1,7 @@
 /** Chooses the kinds of store for a test that is too costly to run at all of them each time. */
 import { shareOf } from '@quorate/testkit';
-import { STORES, type StoreKind } from './stores.js';
+import type { StoreKind } from './local-stores.js';
+import { STORES } from './stores.js';
 
 function familyOf({ hasServer, name }: StoreKind): string {
   if (!hasServer) return 'in this process';

@@ -3,46 +3,21 @@
  * in-memory test store. Most exist in two modes. With users, a client connects over TLS as a user who may read and
  * write only the keys below `app/`.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import type { Store } from '@quorate/api';
 import { type ClientOptions, type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
-import { open } from '@quorate/library/sharing/open';
-import { TestStore, testStore } from '@quorate/member/test-store';
-import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
-import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
+import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd, TestCa } from '@quorate/testkit';
 import { startWithLaggingFollower } from './lagging-follower.js';
+import {
+  CleanUp,
+  kindOf,
+  localStoresIn,
+  MODES,
+  type Mode,
+  type Opened,
+  PASSWORD,
+  type StoreKind,
+} from './local-stores.js';
 
-export const MODES = ['plain', 'with users'] as const;
-
-export type Mode = (typeof MODES)[number];
-
-export interface Opened {
-  readonly store: Store;
-  /**
-   * A second client of the same store, which plays the role of another process. For an in-process store, this may be
-   * the same object as `store`.
-   */
-  readonly other: Store;
-  /** A client that may do everything. */
-  readonly root: Store;
-  close(): Promise<void>;
-}
-
-export interface StoreKind {
-  readonly name: string;
-  readonly mode: Mode;
-  /** Whether requests pass a server, which has limits of its own. */
-  readonly hasServer: boolean;
-  /** Whether the store runs on a virtual clock. */
-  readonly isVirtual: boolean;
-  readonly skip: string | false;
-  open(): Promise<Opened>;
-}
-
-const PASSWORD = 'a good password';
 const OWN_KEYS = ['app/'];
 /** The prefixes that a user of `app/` needs at etcd, where the records of recipes inherit no permissions. */
 const OWN_KEYS_AT_ETCD = [
@@ -52,66 +27,6 @@ const OWN_KEYS_AT_ETCD = [
   'quorate/schedules/app/',
   'quorate/queues/app/',
 ];
-
-/** Collects the steps that undo a setup, and runs them in reverse order. */
-class CleanUp {
-  readonly #steps: (() => unknown)[] = [];
-
-  after(step: () => unknown): void {
-    this.#steps.unshift(step);
-  }
-
-  closes<Closable extends Store>(store: Closable): Closable {
-    this.after(() => store.close());
-    return store;
-  }
-
-  readonly close = async (): Promise<void> => {
-    for (const step of this.#steps.splice(0)) await step();
-  };
-
-  /** Runs a setup, and undoes its finished steps if it fails. */
-  static async around<Parts>(setUp: (cleanUp: CleanUp) => Promise<Parts>): Promise<Parts & Pick<Opened, 'close'>> {
-    const cleanUp = new CleanUp();
-    try {
-      return { ...(await setUp(cleanUp)), close: cleanUp.close };
-    } catch (error) {
-      await cleanUp.close();
-      throw error;
-    }
-  }
-}
-
-export function openMember(mode: Mode, options: { readonly quotaBytes?: number } = {}): Promise<Opened> {
-  return CleanUp.around(async (cleanUp) => {
-    const dir = mkdtempSync(path.join(tmpdir(), 'quorate-store-'));
-    cleanUp.after(() => rmSync(dir, { recursive: true, force: true }));
-    const secured = mode === 'plain' ? {} : await securedMember(new TestCa(cleanUp));
-    const store = cleanUp.closes(await open({ dir, ...secured, ...options }));
-    await store.ready();
-    return { store, other: store, root: store };
-  });
-}
-
-async function securedMember(ca: TestCa): Promise<Partial<Parameters<typeof open>[0]>> {
-  const { certFile, keyFile } = ca.issue('member', 'server');
-  const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
-  return { peer, tls: { certFile, keyFile, caFile: ca.caFile }, auth: { rootPassword: PASSWORD } };
-}
-
-/**
- * Opens a shared directory twice. With users, the directory has them from an earlier open(), and both stores may do
- * everything.
- */
-function openShared(mode: Mode): Promise<Opened> {
-  return CleanUp.around(async (cleanUp) => {
-    const dir = mkdtempSync(path.join(tmpdir(), 'quorate-store-'));
-    cleanUp.after(() => rmSync(dir, { recursive: true, force: true }));
-    if (mode !== 'plain') await (await open({ dir, auth: { rootPassword: PASSWORD } })).close();
-    const host = cleanUp.closes(await open({ dir, shared: true }));
-    return { store: cleanUp.closes(await open({ dir, shared: true })), other: host, root: host };
-  });
-}
 
 type Flags = Readonly<Record<string, string>>;
 
@@ -208,40 +123,25 @@ function openBrowserClients(mode: Mode): Promise<Opened> {
   });
 }
 
-/** Returns a test store. With users, its processes may use every key except those below `quorate/`. */
-export function testStoreIn(mode: Mode): TestStore {
-  if (mode === 'plain') return testStore();
-  const ranges = [
-    { key: '\0', rangeEnd: 'quorate/' },
-    { key: 'quorate0', rangeEnd: '\0' },
-  ];
-  return new TestStore(userWorld(ranges), {});
-}
-
-function openTestStore(mode: Mode): Promise<Opened> {
-  const store = testStoreIn(mode);
-  return Promise.resolve({ store, other: store.another(), root: store, close: () => store.close() });
-}
-
-export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
-  [
-    { name: 'a member in this process', open: () => openMember(mode) },
-    { name: 'a shared directory', open: () => openShared(mode) },
-    { name: 'a client of Quorate', open: () => openClients(QUORATE_ETCD, mode) },
-    ...(mode === 'plain' ? [{ name: 'a client of a lagging follower', open: openAtLaggingFollower }] : []),
-    { name: "a browser's client of Quorate", open: () => openBrowserClients(mode) },
-    { name: 'a client of etcd', open: () => openClients(['etcd'], mode) },
-    { name: 'the store for tests', open: () => openTestStore(mode) },
-  ].map((kind) => ({
-    ...kind,
-    mode,
-    // A quick test must not even ask for etcd.
-    get skip() {
-      if (kind.name.includes('shared')) return WITHOUT_SOCKET_FILES;
-      return kind.name.includes('etcd') && skipWithoutEtcd();
+export const STORES: readonly StoreKind[] = MODES.flatMap((mode) => {
+  const { member, shared, forTests } = localStoresIn(mode);
+  const client = (name: string, open: StoreKind['open']): StoreKind => ({
+    ...kindOf(name, mode, open),
+    hasServer: true,
+  });
+  return [
+    member,
+    shared,
+    client('a client of Quorate', () => openClients(QUORATE_ETCD, mode)),
+    ...(mode === 'plain' ? [client('a client of a lagging follower', openAtLaggingFollower)] : []),
+    client("a browser's client of Quorate", () => openBrowserClients(mode)),
+    {
+      ...client('a client of etcd', () => openClients(['etcd'], mode)),
+      // Only a test that uses this kind needs etcd.
+      get skip() {
+        return skipWithoutEtcd();
+      },
     },
-    hasServer: kind.name.includes('client'),
-    isVirtual: kind.name.includes('for tests'),
-    name: mode === 'plain' ? kind.name : `${kind.name} ${mode}`,
-  })),
-);
+    forTests,
+  ];
+});

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
 import { z } from 'zod';
 import { runOutsideTransactionScope } from '../src/store/transaction-scope.js';
-import type { Opened } from './stores.js';
+import type { Opened } from './local-stores.js';
 
 function texts(found: readonly (KeyValue | undefined)[]): string {
   return found.map((one) => String(one?.value ?? '-')).join('');

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { op, type Tx } from '@quorate/api';
 import { z } from 'zod';
-import type { Opened } from './stores.js';
+import type { Opened } from './local-stores.js';
 
 function next<Old extends { n: number }>(old: Old): Old {
   return { ...old, n: old.n + 1 };

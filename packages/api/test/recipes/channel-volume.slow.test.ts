@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { type Opened, openClients, openMember } from '../stores.js';
+import { type Opened, openMember } from '../local-stores.js';
+import { openClients } from '../stores.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import type { Opened } from '../local-stores.js';
 import { shareOfStores } from '../store-shares.js';
-import { type Opened, STORES } from '../stores.js';
+import { STORES } from '../stores.js';
 
 /** A lease of this length needs no renewal during a test. */
 const ttlMs = 600_000;

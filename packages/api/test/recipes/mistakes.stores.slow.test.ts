@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TestStore } from '@quorate/member/test-store';
+import type { Opened } from '../local-stores.js';
 import { shareOfStores } from '../store-shares.js';
-import { type Opened } from '../stores.js';
 
 for (const kind of shareOfStores(0)) {
   describe(kind.name, { skip: kind.skip }, () => {

@@ -6,8 +6,8 @@ import { TestProcess } from '@quorate/member/serving';
 import { type TestStore, testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { pause } from '../../src/common/clock.js';
+import { openMember } from '../local-stores.js';
 import { shareOfStores } from '../store-shares.js';
-import { openMember } from '../stores.js';
 
 const START = Date.UTC(2030, 0, 1);
 const MINUTE_MS = 60_000;

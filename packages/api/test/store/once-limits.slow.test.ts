@@ -9,7 +9,8 @@ import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { StoreError } from '../../src/common/errors.js';
 import { OnceMarkers } from '../../src/store/once-markers.js';
-import { MODES, openClients } from '../stores.js';
+import { MODES } from '../local-stores.js';
+import { openClients } from '../stores.js';
 
 // Only servers limit the size of a request so tightly.
 for (const mode of MODES) {

@@ -6,7 +6,8 @@ import { connect } from '@quorate/client';
 import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
-import { MODES, openClients, openMember } from '../../stores.js';
+import { MODES, openMember } from '../../local-stores.js';
+import { openClients } from '../../stores.js';
 
 test('a worker makes at most one write per job, regardless of queue length', async () => {
   for (const [jobs, parallel, writes] of [

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
+import type { Opened } from '../../local-stores.js';
 import { shareOfStores } from '../../store-shares.js';
-import { type Opened } from '../../stores.js';
 
 for (const kind of shareOfStores(1)) {
   describe(kind.name, { skip: kind.skip }, () => {

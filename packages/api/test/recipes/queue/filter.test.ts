@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import type { MessageInit, RangeRequest } from '@quorate/proto';
-import { testStoreIn } from '../../stores.js';
+import { testStoreIn } from '../../local-stores.js';
 
 async function keysOf(store: Store, prefix: string, more: MessageInit<RangeRequest> = {}): Promise<readonly string[]> {
   const range = { key: Buffer.from('app/jobs/'), rangeEnd: Buffer.from('app/k'), unlessUnder: [Buffer.from(prefix)] };

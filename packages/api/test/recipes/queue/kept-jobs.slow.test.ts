@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { op, Store } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
 import { waitUntil } from '@quorate/testkit';
-import { openMember } from '../../stores.js';
+import { openMember } from '../../local-stores.js';
 
 test('finished() waits across retries until the job succeeds or fails permanently', async () => {
   await using store = testStore();

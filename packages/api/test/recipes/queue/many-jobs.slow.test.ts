@@ -6,8 +6,9 @@ import { type JobState, op, type Queue, Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { testStore } from '@quorate/member/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
+import { openMember } from '../../local-stores.js';
 import { shareOfStores } from '../../store-shares.js';
-import { addUser, openClients, openMember } from '../../stores.js';
+import { addUser, openClients } from '../../stores.js';
 import { keysLeft } from './parts.js';
 import { fillQueue, meter } from './random-queues.js';
 

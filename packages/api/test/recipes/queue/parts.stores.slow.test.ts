@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
+import type { Opened } from '../../local-stores.js';
 import { shareOfStores } from '../../store-shares.js';
-import { type Opened } from '../../stores.js';
 import { keysLeft, prepareAll } from './parts.js';
 
 for (const kind of shareOfStores(2)) {

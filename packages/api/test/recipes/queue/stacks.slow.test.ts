@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
-import { openMember } from '../../stores.js';
+import { openMember } from '../../local-stores.js';
 
 function render(message: string): never {
   throw new TypeError(message);

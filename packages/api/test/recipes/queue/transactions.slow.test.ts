@@ -4,8 +4,9 @@ import { test } from 'node:test';
 import { JobError, type Operation, op, type StoreError, when } from '@quorate/api';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
+import { type Opened, openMember, type StoreKind } from '../../local-stores.js';
 import { shareOfStores } from '../../store-shares.js';
-import { type Opened, openClients, openMember, type StoreKind } from '../../stores.js';
+import { openClients } from '../../stores.js';
 
 async function addsMany({ store, other }: Opened): Promise<void> {
   const queue = store.queue<number | string>('app/many');
