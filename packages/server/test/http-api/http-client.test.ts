@@ -16,7 +16,8 @@ test('an invalid or unreachable address fails the request with a RequestFailure'
   for (const wrong of [
     'a\u0001b:1',
     '10.0.0.300:8888',
-    '[fe80::1%nothing0]:1',
+    // TCP refuses a multicast address at once, so no packet leaves the machine.
+    '[ff01::1%nothing0]:1',
     'no address',
     'http://localhost:1',
     'localhost:70000',

@@ -1,6 +1,6 @@
 /**
  * Shortens long tests if FEWER_ROUNDS is set. Outside the nightly run, tools/tests/environment.ts sets it, so that the
- * whole suite ends in time on a small machine.
+ * whole suite ends in time on a small machine. A test file that is run directly, as in mutation testing, runs in full.
  */
 
 /** Number of runs among which a long test's work is divided. */
