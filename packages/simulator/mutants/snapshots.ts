@@ -160,7 +160,7 @@ export const snapshots: readonly Mutant[] = [
         'if (chunk.offset < 0) {',
       ),
     ],
-    test: replicaTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer.slow'),
   },
   {
     bug: 'B54',
@@ -255,7 +255,7 @@ export const snapshots: readonly Mutant[] = [
         'const isRefused = commit >= begin.metadata.index;',
       ),
     ],
-    test: replicaTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer.slow'),
   },
   {
     bug: 'own',
@@ -270,7 +270,7 @@ export const snapshots: readonly Mutant[] = [
       ),
     ],
     outOfReach: 'responses to heartbeats keep the transfer alive too',
-    test: replicaTest('snapshots/snapshot-transfer'),
+    test: replicaTest('snapshots/snapshot-transfer.slow'),
   },
   {
     bug: 'own',

@@ -3,64 +3,20 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Backend, op, type Store, type StoreError, Writes, when } from '@quorate/api';
-import { type TestStore, testStore } from '@quorate/member/test-store';
-import { pause } from '../../src/common/clock.js';
+import { type Backend, op, type Store, Writes, when } from '@quorate/api';
+import { testStore } from '@quorate/member/test-store';
 import { StoreError as Refusal } from '../../src/common/errors.js';
 import { BasicStore } from '../../src/store/basic-store.js';
 import { boundedIncrementsIn } from '../../src/store/bounded-increments.js';
+import { countOf, offer, settled } from './counter-setup.js';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const MIDNIGHT_MS = Date.UTC(2030, 0, 2);
-
-async function settled<Result>({ clock }: TestStore, work: Promise<Result>): Promise<Result> {
-  const over = work.then(() => true);
-  while (!(await Promise.race([over, clock.advance(1_000)])));
-  return await work;
-}
-
-/** Starts calls at a steady rate, and returns `ok` or the error's code for each. */
-async function offer({ clock }: Store, calls: number, forMs: number, call: (at: number) => Promise<unknown>) {
-  const endings: Promise<string>[] = [];
-  for (let at = 0; at < calls; at++) {
-    endings.push(
-      call(at).then(
-        () => 'ok',
-        (error: StoreError) => error.code,
-      ),
-    );
-    await pause(clock, forMs / calls);
-  }
-  return await Promise.all(endings);
-}
-
-function countOf(endings: readonly string[], ending: string): number {
-  return endings.filter((one) => one === ending).length;
-}
 
 function warningsOf(t: TestContext): () => string[] {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
   return () => mock.calls.map(({ arguments: [text] }) => String(text));
 }
-
-test('a high-latency client is not starved when several clients decrement the same counter', async () => {
-  await using store = testStore();
-  await store.kv.put('stock', '300');
-  const sales = [10, 10, 10, 50].map((delayMs, process) => {
-    const own = store.another({ delayMs });
-    return offer(own, 150, 2_000, (at) =>
-      own.transact(async (tx) => {
-        if (await tx.get(`orders/${process}-${at}`)) return;
-        tx.put(`orders/${process}-${at}`, '');
-        tx.do(op.increment('stock', -1, { min: 0 }));
-      }),
-    );
-  });
-  const endings = await settled(store, Promise.all(sales));
-  assert.deepEqual([countOf(endings.flat(), 'ok'), countOf(endings.flat(), 'out-of-bounds')], [300, 300]);
-  assert.ok(countOf(endings[3] ?? [], 'ok') >= 60, `the far process has sold ${countOf(endings[3] ?? [], 'ok')}`);
-  assert.equal((await store.kv.range({ prefix: 'orders/' })).count, 300);
-});
 
 test("an out-of-bounds increment in a job's completion fails the attempt and writes nothing", async () => {
   await using store = testStore();

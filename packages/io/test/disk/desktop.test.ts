@@ -1,11 +1,10 @@
-/** Tests a data directory on a laptop, where file managers leave files, and the host name changes with the network. */
+/** Tests a data directory on a laptop, where file managers leave files. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { open, restore } from '@quorate/member';
-import { lockDirectory } from '../../src/disk/directory-lock.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-desktop-'));
 after(() => rmSync(root, { recursive: true }));
@@ -33,14 +32,4 @@ test('a data directory counts as empty if it contains only files left by a deskt
   const second = await open({ dir });
   t.after(() => second.close());
   assert.equal(String((await second.kv.get('a'))?.value), 'b');
-});
-
-test('a process warns only once while it waits for a lock held by another host', async (t) => {
-  const dir = emptied('renamed');
-  const claim = { pid: 7, startTime: '', boot: '', host: 'at-the-office', isLocal: false, isHeld: true };
-  writeFileSync(path.join(dir, 'lock-7-1'), JSON.stringify(claim));
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  (await lockDirectory(dir, { takeoverTimeoutMs: 3000 })).release();
-  const warnings = warn.mock.calls.map((call) => String(call.arguments[0])).join('\n');
-  assert.match(warnings, /^waiting 3 s for .*renamed: the process with pid 7 on at-the-office did not close it.*$/);
 });

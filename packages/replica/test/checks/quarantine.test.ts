@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import { putOf } from '@quorate/state-machine';
 import type { Result } from '../../src/common/failure.js';
 import { ELECTION_MS, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
-import { check, clusterOf, flip, lead, outrun, pair, restart, shortLogged } from './support.js';
+import { check, clusterOf, flip, lead, pair, restart } from './support.js';
 
 const ALARM = { kind: 'alarm', alarm: 'corrupt', member: 7 } as const;
 
@@ -135,24 +135,6 @@ test('when the leader dies, a healthy member catches up from a quarantined membe
   sound.start();
   cluster.until(() => cluster.leader === sound, 12 * ELECTION_MS);
   assert.ok(sound.store.get('late'));
-});
-
-test('a snapshot in progress fails when the member is quarantined', () => {
-  const cluster = shortLogged(5, {
-    snapshotBytesPerSecondMax: 50,
-    limits: { logMemoryStepBytes: 64, snapshotChunkBytes: 16 },
-  });
-  const bad = cluster.theLeader;
-  const [lagging] = pair(cluster);
-  const { snapshots, raft, checks } = bad.replica ?? assert.fail('the leader is up');
-  outrun(cluster, lagging);
-  lagging.start();
-  cluster.until(() => snapshots.floorIndex !== Number.POSITIVE_INFINITY);
-  raft.transferLeadership = () => false;
-  flip(bad);
-  checks.request(() => {});
-  cluster.until(() => checks.hasDiverged);
-  assert.deepEqual(snapshots.exchangedWith(lagging.id), { sent: 0, sendFailures: 1, received: 0 });
 });
 
 test("a member's state is no longer marked as suspect after it forces a new single-member cluster", () => {

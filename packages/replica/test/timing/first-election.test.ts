@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, NO_MEMBER } from '@quorate/raft';
 import { type AppliedView, type ElectionView, FirstElection } from '../../src/timing/first-election.js';
-import { ELECTION_MS, VirtualCluster } from '../virtual-cluster.js';
 
 const HEARTBEAT_TICKS = 5;
 const founding = { term: 1, leader: NO_MEMBER, commit: 3 };
@@ -95,15 +94,4 @@ test('the election waits until all bootstrap entries are applied', () => {
 test('a learner or a joining member starts no election', () => {
   assert.equal(dueTick(electionOf(4, new Set([1, 2, 3])), restarted, [1, 2, 3]), undefined);
   assert.equal(dueTick(electionOf(1, new Set([2])), { term: 0, leader: NO_MEMBER, commit: 0 }, []), undefined);
-});
-
-test('a cluster elects a leader within one election timeout after all members restart', () => {
-  for (let seed = 1; seed <= 20; seed += 1) {
-    const cluster = new VirtualCluster(3, {}, seed);
-    cluster.theLeader.put('key', 'value');
-    for (const member of cluster.members) member.kill();
-    for (const member of cluster.members) member.start();
-    const tookMs = cluster.until(() => cluster.leader !== undefined);
-    assert.ok(tookMs < ELECTION_MS, `${tookMs} ms with seed ${seed}`);
-  }
 });

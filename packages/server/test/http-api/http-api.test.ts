@@ -3,39 +3,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type FailureMode, FakeMember } from '@quorate/testkit/servers/fake-member';
-import * as fc from 'fast-check';
 import { QUORATE_VERSION } from '../../src/common/version.js';
-import type { HttpResponse } from '../../src/http/types.js';
 import { HttpApi } from '../../src/http-api/api.js';
 import { ROUTES } from '../../src/http-api/routes.js';
+import { call, entry, LIMITS, setUp } from './http-api-setup.js';
 
 const TEXT = 'text/plain; charset=utf-8';
-const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 3 };
-
-function setUp(limits = LIMITS): { member: FakeMember; api: HttpApi; faults: unknown[] } {
-  const member = new FakeMember();
-  const faults: unknown[] = [];
-  const api = new HttpApi(member, {
-    limits,
-    version: { etcdserver: '3.7.1' },
-    metrics: { contentType: 'text/plain', render: () => Promise.resolve('x 1\n') },
-    onFault: (error) => faults.push(error),
-  });
-  return { member, api, faults };
-}
-
-async function call(
-  api: HttpApi,
-  method: string,
-  path: string,
-  body?: string | Uint8Array,
-  headers: Record<string, string> = {},
-): Promise<HttpResponse> {
-  return api.handle({ method, path, headers, body: body === undefined ? undefined : Buffer.from(body as string) });
-}
-
-const entry = (key: string, value = 'b'): string => JSON.stringify({ key, value });
-
 /**
  * Test cases: a request, and its expected status and response body. Each case starts from a store that holds the key
  * `a` with the value `b`. The size limits are those in LIMITS.
@@ -181,22 +154,6 @@ test('size limits are measured in UTF-8 bytes', async () => {
   assert.equal((await call(api, 'POST', '/key', entry('x', '😀x'))).body, 'value size exceeded\n');
   assert.equal((await call(api, 'GET', `/key/${encodeURIComponent('äöüx')}`)).body, 'key size exceeded\n');
   assert.equal((await call(api, 'GET', `/key/${encodeURIComponent('äöü')}`)).body, '{ "äöü" : "😀" }');
-});
-
-test('responses are valid JSON regardless of the characters in the key and value', async () => {
-  const property = fc.asyncProperty(
-    fc.string({ unit: 'grapheme', minLength: 1, maxLength: 20 }),
-    fc.string({ unit: 'binary', maxLength: 30 }),
-    async (key, value) => {
-      const { api } = setUp({ keyBytesMax: 1000, valueBytesMax: 1000, keysMax: 10 });
-      assert.equal((await call(api, 'POST', '/key', entry(key, value))).status, 201);
-      const response = await call(api, 'GET', `/key/${encodeURIComponent(key)}`);
-      assert.deepEqual(Object.entries(JSON.parse(response.body) as object), [[key, value]]);
-      assert.equal(response.body, `{ ${JSON.stringify(key)} : ${JSON.stringify(value)} }`);
-      assert.equal((await call(api, 'DELETE', `/key/${encodeURIComponent(key)}`)).status, 200);
-    },
-  );
-  await fc.assert(property);
 });
 
 test('keys with slashes, commas, colons, spaces and quotes are preserved', async () => {
@@ -500,21 +457,4 @@ test('a starting server passes the liveness probe but fails the readiness probe'
   api.beginStop();
   assert.equal((await call(api, 'GET', '/readyz')).status, 503);
   assert.equal((await call(api, 'GET', '/key/a')).status, 404);
-});
-
-test('a body that is nested too deeply is rejected before parsing', async (t) => {
-  const { api } = setUp();
-  const parse = t.mock.method(JSON, 'parse');
-  const deep = '['.repeat(2_800_000);
-  for (const [method, path] of [
-    ['PUT', '/key/a'],
-    ['POST', '/key'],
-    ['POST', '/register-follower'],
-    ['POST', '/cluster/members'],
-  ] as const) {
-    const { status } = await call(api, method, path, deep, { accept: 'application/json' });
-    assert.equal(status, 400, path);
-  }
-  // Large bodies take turns, so other tests in this process may parse meanwhile.
-  assert.equal(parse.mock.calls.filter(({ arguments: [text] }) => text.startsWith('[[')).length, 0);
 });

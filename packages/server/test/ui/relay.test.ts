@@ -1,24 +1,14 @@
 /** The server of `quorate ui`: its secret address, its credentials, and failover between members. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
-import { addUsers, PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+import { addUsers, runPage } from '@quorate/testkit/servers/page-calls';
 import { type BaseCallContext, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
-import { type PageServerOptions, startPageServer } from '../../src/ui/page-server.js';
+import { relayTo } from './relay-setup.js';
 import { listen, serveCalls } from './support.js';
 
 const PUT = { 'test/put': write({}, (_, { store }: PageCallContext) => store.kv.put('k', 'v')) };
-
-async function relayTo(
-  t: TestContext,
-  addresses: readonly string[],
-  more: Partial<PageServerOptions> = {},
-): Promise<PageClient> {
-  const server = await startPageServer({ port: 0, endpoints: () => addresses, onFault: assert.ifError, ...more });
-  t.after(() => server.close());
-  return new PageClient(server.url);
-}
 
 test('the relay uses its credentials only for same-origin requests to its secret URL', async (t) => {
   const { address, store } = await serveCalls(t, PUT);
@@ -72,12 +62,6 @@ test('a read is retried after a lost response, but a write is not', async (t) =>
   assert.equal(await (await relayTo(t, [losing, address])).outcome('session'), '200');
   assert.equal(await (await relayTo(t, [losing, address])).outcome('test/put'), '504 outcome-unknown');
   assert.equal(store.door.header.revision, 1);
-});
-
-test('a read fails over to another member if the first member never responds', async (t) => {
-  const paused = await listen(t, ({ url, socket }) => url === '/version' && socket.destroy());
-  const { address } = await serveCalls(t, {});
-  assert.equal((await (await relayTo(t, [paused, address])).call('session')).endpoint, `http://${address}`);
 });
 
 test('the relay forwards a stream, including its final error', async (t) => {

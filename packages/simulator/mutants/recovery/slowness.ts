@@ -11,7 +11,7 @@ import {
 } from '../mutant.js';
 
 const IN_CORE = raftTest('slow-disks');
-const IN_TRANSFER = replicaTest('snapshots/snapshot-transfer');
+const IN_TRANSFER = replicaTest('snapshots/snapshot-transfer.slow');
 const IN_SLOW_RUN = 'packages/simulator/dist/test/slow-run.slow.test.js';
 const SENDER = 'snapshots/snapshot-sender';
 const RECEIVER = 'snapshots/snapshot-receiver';
