@@ -37,7 +37,7 @@ test-windows: build ## the installed package and the portable tests with the Win
 
 test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
 	@sh tools/install-test-tools.sh kubernetes
-	@CI=true node tools/dist/run-tests.js --verbose test/kubeadm/
+	@CI=true FEWER_ROUNDS=false node tools/dist/run-tests.js --verbose test/kubeadm/
 
 test-guest: build package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
 	@node packages/system-tests/dist/test/guest/bin.js $(PARTS)

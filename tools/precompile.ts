@@ -8,12 +8,11 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 import { rolldown } from 'rolldown';
+import { PROGRAMS } from './bundle-files.js';
 
-const PROGRAMS = fileURLToPath(new URL('../../packages/server/dist/programs/', import.meta.url));
 const NAMES = ['quorate', 'quorate-etcd'];
 /** The cost of scrypt. At the shipped cost, each new user and each login takes 100 ms of CPU time. */
 const SCRYPT_COST = { shipped: 'const LOG2_N = 15;', low: 'const LOG2_N = 4;' } as const;

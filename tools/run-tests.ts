@@ -5,10 +5,11 @@ import { availableParallelism, cpus, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { ROOT } from './files.js';
-import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
+import { costliest, overlongFiles, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, isQuick, matches, testFiles } from './tests/files.js';
 import { prepareFor, usesBundle } from './tests/needs.js';
+import { type Group, plan } from './tests/plan.js';
 import { Report } from './tests/report.js';
 import { NODE_INTERNALS, PORTABLE, staleFragments } from './tests/selections.js';
 import { type Limits, runInProcess } from './tests/test-process.js';
@@ -24,9 +25,9 @@ Windows, which lacks a shell and signals, those are only the portable ones.
   --portable      the files that CI runs on macOS and Windows
   --verbose       print each test, and what it notes
   --costs         print the ten costliest files
-  --write-costs   record the cost of each file in tools/tests/costs.txt
+  --write-costs   record the cost of each file in tools/tests/costs.txt, and fail if a quick file takes over a second
 
-TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long ones run a third of their rounds.`;
+TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long ones run a third of their rounds or cases.`;
 
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
@@ -43,6 +44,8 @@ const OPTIONS = {
  * timers.
  */
 const PROCESSES = availableParallelism() + 1;
+/** Number of further processes, which run only the files that mostly wait. */
+const WAITING_PROCESSES = 2;
 /** The longest file has taken eight minutes beside the others, and CI's machine may be half as fast. */
 const LIMITS: Limits = { fileMs: 1_800_000, exitMs: 120_000 };
 const COSTLIEST = 10;
@@ -83,6 +86,11 @@ function processorTimes(): readonly [idleMs: number, allMs: number] {
   return [idleMs, allMs];
 }
 
+/** Prints a step's time as the build does (tasks/step.mjs). */
+function printStep(label: string, startMs: number): void {
+  console.error(`${label} ... ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+}
+
 const { values, positionals } = readArguments();
 const all = testFiles();
 // A renamed file must not silently drop out of a list, or of a command in the Makefile.
@@ -106,7 +114,7 @@ const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 const report = new Report(files, { isVerbose: values.verbose, commandFor, print: console.log });
 const stop = new AbortController();
-setMaxListeners(PROCESSES, stop.signal);
+setMaxListeners(PROCESSES + WAITING_PROCESSES, stop.signal);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.once(signal, () => {
     stop.abort();
@@ -116,21 +124,35 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-const { quick, slow } = await prepareEnvironments(scratch, files.some(usesBundle));
-const waiting = plan(files, readCosts());
-async function work(): Promise<void> {
-  for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
-    const env = group.every(isQuick) ? quick : slow;
-    const paths = new Map(group.map((file) => [file, compiledOf(file)]));
+const preparingMs = performance.now();
+const { quick, slow } = await prepareEnvironments(scratch, files);
+if (files.some(usesBundle)) printStep('preparing the programs for the tests', preparingMs);
+
+const runningMs = performance.now();
+const groups = plan(files, readCosts(), availableParallelism());
+const queues = {
+  busy: groups.filter((group) => !group.isWaiting),
+  waiting: groups.filter((group) => group.isWaiting),
+};
+async function work(next: () => Group | undefined): Promise<void> {
+  for (let group = next(); group !== undefined; group = next()) {
+    const env = group.files.every(isQuick) ? quick : slow;
+    const paths = new Map(group.files.map((file) => [file, compiledOf(file)]));
     await runInProcess(paths, { env, limits: LIMITS, name: values.name, signal: stop.signal }, report);
-    report.finish(group);
+    report.finish(group.files);
   }
 }
 const progress = setInterval(() => report.printProgress(), isDefault ? PROGRESS_MS.quick : PROGRESS_MS.other);
-await Promise.all(Array.from({ length: PROCESSES }, work));
+await Promise.all([
+  ...Array.from({ length: PROCESSES }, () => work(() => queues.busy.shift() ?? queues.waiting.shift())),
+  ...Array.from({ length: WAITING_PROCESSES }, () => work(() => queues.waiting.shift())),
+]);
 clearInterval(progress);
+printStep(`running the tests in ${groups.length} ${groups.length === 1 ? 'process' : 'processes'}`, runningMs);
 
 if (values['write-costs']) writeCosts(all, report.costs);
+const overlong = values['write-costs'] ? overlongFiles(report.costs) : [];
+for (const file of overlong) console.log(`${file} took over a second: shorten it, or name it *.slow.test.ts`);
 if (values.costs) console.log(`\nThe costliest files:\n${costliest(report.costs, COSTLIEST)}`);
 report.printSkips();
 report.printFailures();
@@ -149,4 +171,4 @@ if (isDefault) {
     `\`make test-rest\` runs the other ${all.length - files.length} files on Linux, and \`npm run check\` the linters.`,
   );
 }
-process.exitCode = report.count.failed === 0 && report.count.passed > 0 ? 0 : 1;
+process.exitCode = report.count.failed === 0 && report.count.passed > 0 && overlong.length === 0 ? 0 : 1;

@@ -4,7 +4,10 @@ import { runnable } from './compile.mjs';
 import { filesIn, node, STATE, stampOf, step, textOf } from './step.mjs';
 
 const PROGRAMS = 'packages/server/dist/programs';
-const TOOLS = ['bundle', 'chunks', 'files', 'libraries', 'page', 'plain-members'].map((name) => `tools/${name}.ts`);
+const PAGE = 'packages/ui/dist/files.js';
+const TOOLS = ['bundle', 'bundle-files', 'chunks', 'files', 'libraries', 'page', 'plain-members'].map(
+  (name) => `tools/${name}.ts`,
+);
 const MAIN_FILES = { programs: 'quorate.js', libraries: 'index.js' };
 const LABELS = { page: 'the web page', programs: 'the programs', libraries: 'the libraries' };
 
@@ -22,30 +25,30 @@ function pathsOf(kind, list = kind) {
 }
 
 /**
- * Renews the web page and the wanted bundles. Other stale bundles lose their entry points, so that a test which needs
- * one fails on a missing file, instead of passing on old code.
- * @param {('programs' | 'libraries')[]} wanted
+ * Renews the wanted bundles. Other stale bundles lose their entry points, so that a test which needs one fails on a
+ * missing file, instead of passing on old code. The programs and the libraries contain the page, so they need it too.
+ * @param {(keyof typeof LABELS)[]} wanted
  */
 export async function bundle(...wanted) {
   const packages = readdirSync('packages').filter((name) => name !== 'testkit' && !name.startsWith('.'));
   const sources = packages.flatMap((name) => [`packages/${name}/package.json`, ...filesIn(`packages/${name}/src`)]);
   const stamps = {
-    page: stampOf('page', [...TOOLS, ...filesIn('packages/ui/src')], () => ['packages/ui/dist/files.js']),
+    page: stampOf('page', [...TOOLS, ...filesIn('packages/ui/src')], () => [PAGE]),
     programs: stampOf('programs', [...TOOLS, ...sources], () => pathsOf('programs')),
     libraries: stampOf('libraries', [...TOOLS, ...sources], () => pathsOf('libraries')),
   };
 
-  for (const kind of /** @type {const} */ (['programs', 'libraries'])) {
+  for (const kind of /** @type {const} */ (['page', 'programs', 'libraries'])) {
     if (wanted.includes(kind)) continue;
-    const entries = pathsOf(kind, `${kind}-entries`);
+    const entries = kind === 'page' ? [PAGE] : pathsOf(kind, `${kind}-entries`);
     await step(
-      `removing ${LABELS[kind]}, which are stale`,
+      `removing the stale bundle of ${LABELS[kind]}`,
       () => stamps[kind].isStale() && entries.some(existsSync),
       () => entries.forEach((file) => rmSync(file, { force: true })),
     );
   }
 
-  const findStale = () => [/** @type {const} */ ('page'), ...wanted].filter((kind) => stamps[kind].isStale());
+  const findStale = () => wanted.filter((kind) => stamps[kind].isStale());
   const label = new Intl.ListFormat('en-GB').format(findStale().map((kind) => LABELS[kind]));
   await step(
     `bundling ${label}`,

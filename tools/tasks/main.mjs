@@ -18,7 +18,7 @@ const SHIPPED = ['adapters', 'cli', 'library'].map((name) => `packages/${name}/s
 async function buildPrograms() {
   await install('bundler');
   await generate();
-  await bundle('programs');
+  await bundle('page', 'programs');
   keepForMembers();
 }
 
@@ -31,14 +31,14 @@ async function build() {
   await install('slow-tests');
   await compileAll();
   await checkTypes('.');
-  await bundle('programs', 'libraries');
+  await bundle('page', 'programs', 'libraries');
 }
 
 async function assemble() {
   await generate();
   await compile('tools');
   await checkTypes(...SHIPPED);
-  await bundle('programs', 'libraries');
+  await bundle('page', 'programs', 'libraries');
   await step(
     'assembling the package',
     () => true,
@@ -68,7 +68,8 @@ const TASKS = {
   async 'prepare-tests'() {
     if (process.argv.includes('slow-tests')) await install('slow-tests');
     if (process.argv.includes('declarations')) await checkTypes(...SHIPPED);
-    await (process.argv.includes('bundles') ? bundle('programs', 'libraries') : bundle());
+    if (process.argv.includes('bundles')) await bundle('page', 'programs', 'libraries');
+    else await (process.argv.includes('slow-tests') ? bundle('page') : bundle());
   },
   async check() {
     await build();

@@ -88,7 +88,10 @@ test('a fresh clone keeps a member working while the tests install their librari
 
   edit(PAGE_SOURCE, (text) => text.replace('<title>', '<title>Edited '));
   writeFileSync(at('node_modules/pino/in-use'), '');
-  assert.match(await task('test', 'three-calls'), /^installing the quick tests'.* 0 failed/s);
+  const text = await task('test', 'library/test/three-calls');
+  assert.match(text, /^installing the quick tests'.* 0 failed/s);
+  assert.doesNotMatch(text, /bundling/);
+  assert.match(await task('prepare-tests', 'bundles'), /^bundling the web page, the programs/);
   assert.equal(existsSync(at('node_modules/playwright-core')), false);
   assert.ok(existsSync(at('node_modules/pino/in-use')));
 

@@ -1,21 +1,17 @@
 /**
- * Keeps the measured cost of each test file in costs.txt, and plans a run by it. A file that is missing there, or whose
- * figures are out of date, only makes the plan a little worse.
+ * Keeps the measured cost of each test file in costs.txt, by which plan.ts plans a run. A file that is missing there,
+ * or whose figures are out of date, only makes the plan a little worse.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ROOT, read } from '../files.js';
 import type { Cost } from './events.js';
-import { isQuick, matches, packageOf } from './files.js';
-import { ALONE, IN_TURN } from './selections.js';
+import { isQuick } from './files.js';
 
 const TABLE = 'tools/tests/costs.txt';
 const HEADING = 'CPU s  real s  file';
-const UNMEASURED: Cost = { cpuSeconds: 2, seconds: 4 };
-/**
- * Seconds of tests for one shared process. More would save loading time, but leave a CPU idle at the end of the run.
- */
-const GROUP_SECONDS = 40;
+/** A quick file that takes longer belongs to the slow tests. */
+const QUICK_SECONDS_MAX = 1;
 
 export type Costs = ReadonlyMap<string, Cost>;
 
@@ -47,29 +43,7 @@ export function costliest(costs: Costs, count: number): string {
   return tableOf([...costs].toSorted(([, a], [, b]) => b.cpuSeconds - a.cpuSeconds).slice(0, count));
 }
 
-/**
- * Groups neighbouring files of one package and tier, a group for each process. The longest group comes first, so that
- * all end together.
- */
-export function plan(files: readonly string[], costs: Costs): string[][] {
-  const groups: { readonly files: string[]; seconds: number }[] = [];
-  const open = new Map<string, (typeof groups)[number]>();
-  for (const file of files) {
-    const { seconds } = costs.get(file) ?? UNMEASURED;
-    const turn = IN_TURN.find((fragment) => matches(file, [fragment]));
-    const own = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isQuick(file)}`;
-    const key = turn ?? own;
-
-    let group = open.get(key);
-    if (group === undefined || (turn === undefined && group.seconds + seconds > GROUP_SECONDS)) {
-      group = { files: [], seconds: 0 };
-      groups.push(group);
-      open.set(key, group);
-    }
-
-    group.files.push(file);
-    group.seconds += seconds;
-  }
-
-  return groups.toSorted((a, b) => b.seconds - a.seconds).map((group) => group.files);
+/** Returns the quick files that have taken too long to be called quick. */
+export function overlongFiles(costs: Costs): string[] {
+  return [...costs].filter(([file, { seconds }]) => isQuick(file) && seconds > QUICK_SECONDS_MAX).map(([file]) => file);
 }

@@ -1,6 +1,10 @@
 /** The environments of the test processes. */
+import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
+import { promisify } from 'node:util';
+import { ROOT } from '../files.js';
+import { usesArchive, usesBundle } from './needs.js';
 
 const IS_NIGHTLY = process.env['NIGHTLY'] === 'true';
 export const IS_WINDOWS = process.platform === 'win32';
@@ -15,6 +19,8 @@ export const SEED = process.env['TEST_SEED'] || (IS_NIGHTLY ? String(Date.now() 
 const SEED_VARIABLES = ['TEST_SEED', 'TEST_FRESH_SEED', 'TEST_CALLS_SEED', 'FUZZ_SEED'];
 /** The only programs besides Node.js that a quick test may start. Linux and macOS come with them. */
 const BASIC_PROGRAMS = ['sh', 'bash', 'cat', 'mkfifo'];
+/** The option that makes a Node.js load stub-resolver.cts. */
+const WITH_STUB_RESOLVER = `--require ${JSON.stringify(path.join(import.meta.dirname, 'stub-resolver.cjs'))}`;
 
 export interface Environments {
   readonly quick: NodeJS.ProcessEnv;
@@ -35,8 +41,17 @@ function basicPath(scratch: string): string | undefined {
   return folder;
 }
 
-/** Prepares what the environments refer to, in the directory `scratch`. */
-export async function prepareEnvironments(scratch: string, hasBundles: boolean): Promise<Environments> {
+/** Packs the present build into `folder`, and returns the archive's path. */
+async function pack(folder: string): Promise<string> {
+  const run = (tool: string): Promise<{ readonly stdout: string }> =>
+    promisify(execFile)(process.execPath, [path.join(ROOT, 'tools', 'dist', tool), folder]);
+  mkdirSync(folder);
+  await run('assemble.js');
+  return (await run('pack.js')).stdout.trim();
+}
+
+/** Prepares what the environments of these test files refer to, in the directory `scratch`. */
+export async function prepareEnvironments(scratch: string, files: readonly string[]): Promise<Environments> {
   // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see
   // installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
@@ -45,18 +60,26 @@ export async function prepareEnvironments(scratch: string, hasBundles: boolean):
 
   // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under
   // Wine.
-  const isPrecompiled = hasBundles && !IS_NIGHTLY && !IS_WINDOWS;
-  if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
+  const isPrecompiled = files.some(usesBundle) && !IS_NIGHTLY && !IS_WINDOWS;
+  const [archive] = await Promise.all([
+    // A single file packs for itself, and only if the selected tests need the archive.
+    files.filter(usesArchive).length > 1 ? pack(path.join(scratch, 'package')) : undefined,
+    isPrecompiled ? (await import('../precompile.js')).precompile(scratch) : undefined,
+  ]);
 
+  const { NODE_OPTIONS: nodeOptions = '' } = inherited;
   const slow = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
     ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),
     ...(isPrecompiled && { PRECOMPILED_PROGRAMS: scratch }),
+    ...(archive !== undefined && { PACKED_ARCHIVE: archive }),
     ...(certificates !== undefined && { INSTALLER_CA_CERTS: certificates }),
     // By default, npm waits five minutes before it repeats a request that the registry does not answer.
     npm_config_fetch_timeout: '90000',
     ...inherited,
     TEST_SEED: SEED,
+    NODE_OPTIONS: `${nodeOptions} ${WITH_STUB_RESOLVER}`.trim(),
+    INSTALLER_NODE_OPTIONS: nodeOptions,
   };
   return { quick: { ...slow, PATH: basicPath(scratch), QUICK_TEST: 'true' }, slow };
 }

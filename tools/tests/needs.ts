@@ -22,6 +22,10 @@ export function usesDeclarations(file: string): boolean {
   return !isQuick(file) && mentions(file, DECLARATION_USE);
 }
 
+export function usesArchive(file: string): boolean {
+  return mentions(file, /\bPACKED_ARCHIVE\b/);
+}
+
 /** Whether the test file, or a helper that it reaches by relative paths, matches the pattern. */
 function mentions(file: string, pattern: RegExp): boolean {
   const modules = new Set([compiledOf(file)]);

@@ -63,11 +63,14 @@ export class Report implements Listener {
     this.costs.set(file, cost);
   }
 
-  /** Takes note that the process of these files, which are all of one package, has ended. */
+  /** Takes note that the process of these files has ended. */
   finish(files: readonly string[]): void {
     for (const file of files) this.#unfinished.delete(file);
-    const name = packageOf(files[0] ?? '');
-    if ([...this.#unfinished].some((file) => packageOf(file) === name)) return;
+    const unfinished = new Set([...this.#unfinished].map(packageOf));
+    for (const name of new Set(files.map(packageOf))) if (!unfinished.has(name)) this.#printPackage(name);
+  }
+
+  #printPackage(name: string): void {
     const costs = [...this.costs].filter(([file]) => packageOf(file) === name);
     const cpuSeconds = Math.round(costs.reduce((sum, [, cost]) => sum + cost.cpuSeconds, 0));
     this.#options.print(

@@ -21,6 +21,7 @@ export const NODE_INTERNALS = [
   'auth/token-map.',
   'keyspace/sorted-keys-memory.',
   'recipes/channel-volume.',
+  'library/test/v8-flags.',
   'runtime/early-optimization.',
   'server/test/etcd/metrics.',
   'test/users/',
@@ -29,7 +30,7 @@ export const NODE_INTERNALS = [
   'cli/test/program',
   'serve/dev',
   'backup/backups.',
-  'releases/released-files.',
+  'releases/newest-files.',
 ];
 
 /** The files that CI runs on macOS and Windows. They need no shell, no /proc and no handler of a signal. */

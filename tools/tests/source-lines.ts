@@ -25,7 +25,7 @@ export function withSourceLines(text: string): string {
     if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined) return position;
 
     // A bundle's map names its sources from the root of the installed package (bundle.ts).
-    const source = url.includes('/dist/programs/')
+    const source = entry.originalSource.startsWith('../../packages/')
       ? entry.originalSource.replace('../../', '')
       : path.relative(ROOT, fileURLToPath(new URL(entry.originalSource, url)));
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
