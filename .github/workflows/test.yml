@@ -19,11 +19,7 @@ concurrency:
 jobs:
   # GitHub sets CI=true, so a missing tool fails its test.
   linux:
-    name: Linux, Node.js ${{ matrix.node }}
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
+    name: Linux, Node.js 24, all tests
     runs-on: ubuntu-24.04
     # The nightly run has three times the rounds.
     timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 90 }}
@@ -33,7 +29,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 24
           check-latest: true
       # Go builds etcd 3.7, which brings etcd-io/raft's test cases. Go, Python and Java run etcd's clients.
       - uses: actions/setup-go@v6
@@ -56,6 +52,29 @@ jobs:
       - name: Allow user namespaces, which Chromium and the tests of mounts and networks need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make --no-print-directory test-all
+        env:
+          NIGHTLY: ${{ github.event_name == 'schedule' }}
+
+  other-nodes:
+    name: Linux, Node.js ${{ matrix.node }}, quick tests and those of Node's internals
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 26]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ matrix.node }}
+          check-latest: true
+      - name: Allow user namespaces, which the tests of mounts and networks need
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: sh tools/install-test-tools.sh debian
+      - run: npm test -- --each-node
         env:
           NIGHTLY: ${{ github.event_name == 'schedule' }}
 
