@@ -27,7 +27,8 @@ Windows, which lacks a shell and signals, those are only the portable ones.
   --costs         print the ten costliest files
   --write-costs   record the cost of each file in tools/tests/costs.txt, and fail if a quick file takes over a second
 
-TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long ones run a third of their rounds or cases.`;
+TEST_SEED=N changes the seed of the random tests. The long ones run a third of their rounds or cases, and all of them with
+FEWER_ROUNDS=false or NIGHTLY=true.`;
 
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
@@ -106,6 +107,9 @@ const files = isDefault
   ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
   : all.filter((file) => matches(file, fragments) || (isQuick(file) ? values['each-node'] : values.slow));
 
+const bundled = files.filter((file) => isQuick(file) && usesBundle(file));
+if (bundled.length > 0) refuse(bundled.map((file) => `${file} needs a bundle: name it *.slow.test.ts`).join('\n'));
+
 prepareFor(files);
 console.log(`running ${files.length} of ${all.length} test files`);
 
@@ -165,6 +169,7 @@ console.log(
 console.log(String(report.count));
 if (values.name !== undefined && Object.values(report.count).every((count) => count === 0)) {
   console.log(`No title in these files contains "${values.name}". For a subtest, give the title of its parent.`);
+  console.log('If the seed has left the case out, FEWER_ROUNDS=false runs it.');
 }
 if (isDefault) {
   console.log(

@@ -53,7 +53,7 @@ function groupByPackage(files: readonly string[], costs: Costs): Group[] {
   for (const file of files) {
     const { cpuSeconds, seconds } = costOf(file, costs);
     const turn = IN_TURN.find((fragment) => matches(file, [fragment]));
-    // The costs lack a browser's CPU time.
+    // The costs lack a browser's CPU time, so its tests only seem to wait.
     const isWaiting = turn === undefined && !isQuick(file) && seconds > WAITING_RATIO * cpuSeconds;
     const isAlone = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE);
     const key = turn ?? (isAlone ? file : `${packageOf(file)} ${isWaiting}`);

@@ -25,6 +25,9 @@ export const NODE_INTERNALS = [
   'runtime/early-optimization.',
   'server/test/etcd/metrics.',
   'test/users/',
+  // These tests start whole servers.
+  'failures/three-calls.',
+  'library/test/start-server.',
   // These tests cover the loading of modules, and the streams and compression of files.
   'package/first-day.',
   'cli/test/program',

@@ -25,15 +25,16 @@ function notFound(syscall: string, hostname: string): Error {
 
 /** Replaces both forms of one function of node:dns. `mayAsk` says which hosts still reach the real one. */
 function stub(name: 'lookup' | 'lookupService' | 'reverse', syscall: string, mayAsk: (host: string) => boolean): void {
-  const [withCallback, withPromise] = [dns[name], dns.promises[name]];
-  Reflect.set(dns, name, (host: string, ...rest: unknown[]): unknown =>
-    mayAsk(host)
-      ? Reflect.apply(withCallback, dns, [host, ...rest])
-      : setImmediate(rest.at(-1) as (error: Error) => void, notFound(syscall, host)),
-  );
-  Reflect.set(dns.promises, name, (host: string, ...rest: unknown[]): unknown =>
-    mayAsk(host) ? Reflect.apply(withPromise, dns.promises, [host, ...rest]) : Promise.reject(notFound(syscall, host)),
-  );
+  const replace = (owner: object, fail: (error: Error, words: readonly unknown[]) => unknown): void => {
+    // A proxy keeps the function's properties, which util.promisify() reads.
+    const stubbed = new Proxy(Reflect.get(owner, name) as () => unknown, {
+      apply: (real, self, words: [string]) =>
+        mayAsk(words[0]) ? Reflect.apply(real, self, words) : fail(notFound(syscall, words[0]), words),
+    });
+    Reflect.set(owner, name, stubbed);
+  };
+  replace(dns, (error, words) => setImmediate(words.at(-1) as (error: Error) => void, error));
+  replace(dns.promises, (error) => Promise.reject(error));
 }
 
 // Node.js returns an IP address as it is, without a lookup.

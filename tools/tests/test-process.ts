@@ -87,11 +87,9 @@ class Progress {
   end(problem: string | undefined, isKilled: boolean): void {
     if (this.isComplete && !isKilled && (problem === undefined || this.#hasFailure)) return;
     const when = this.isComplete ? 'after' : 'before';
-    this.#fail('the test process', `The process ${problem ?? 'ended with code 0'} ${when} its last test.`, true);
-    for (const file of this.#files.slice(Math.max(0, this.#at) + 1)) {
-      const details = 'The file did not run to its end, because its process ended.';
-      this.#listener.add(file, { kind: 'failed', name: 'the test process', details }, this.#files);
-    }
+    const [next, ...later] = this.#files.slice(Math.max(0, this.#at) + 1);
+    const lost = next === undefined ? '' : ` ${next} and ${later.length} more files did not run.`;
+    this.#fail('the test process', `The process ${problem ?? 'ended with code 0'} ${when} its last test.${lost}`, true);
   }
 
   #cross(used: Cost): void {
