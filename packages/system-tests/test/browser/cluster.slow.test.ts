@@ -16,7 +16,7 @@ async function begin(page: Page, name: string, button: string): Promise<ReturnTy
   return page.getByRole('dialog');
 }
 
-browserTest('the overview shows the new leader after the old one is killed', async ({ site, store, open, mode }) => {
+browserTest('the overview shows the new leader after the old one is killed', async ({ site, store, open }) => {
   const leader = await site.leader();
   const member = site.cluster.members.find((one) => one !== leader) ?? leader;
   const page = await open('overview', { member });
@@ -46,7 +46,7 @@ browserTest('the overview shows the new leader after the old one is killed', asy
     .getByRole('img', { name: new RegExp(`${leader.name} led for .*, until`) })
     .first()
     .waitFor();
-  if (mode === 'plain') await checkAccessibility(page);
+  await checkAccessibility(page);
 
   await site.mend();
   await page.getByText(/^Healthy\. node/).waitFor();
@@ -54,12 +54,12 @@ browserTest('the overview shows the new leader after the old one is killed', asy
 
 browserTest(
   'the members page warns that writes will pause, then transfers leadership',
-  async ({ site, open, mode }) => {
+  async ({ site, open }) => {
     const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
     const page = await open('members');
     const dialog = await begin(page, target, 'Make leader');
     await dialog.getByText(/holds new writes back/).waitFor();
-    if (mode === 'plain') await checkAccessibility(page);
+    await checkAccessibility(page);
     // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
     await waitUntil(async () => {
       if (await dialog.isVisible()) {
@@ -70,52 +70,57 @@ browserTest(
   },
 );
 
-browserTest(
-  'the members page can remove a learner after a failed promotion',
-  async ({ site, store, open, mode, t }) => {
-    const { cluster } = store.client;
-    const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
-    const html = '<img src=x onerror=alert(1)><b>bold</b>';
-    t.after(async () => {
-      for (const { id, isLearner } of (await cluster.members()).members) if (isLearner) await cluster.remove(id);
-    });
-    await waitUntil(async () => {
-      if (mode === 'secure') await cluster.add([`https://${peerAddress}`], { isLearner: true }).catch(() => undefined);
-      else {
-        await site.cluster
-          .member('node1')
-          .call({ method: 'POST', path: '/cluster/members', body: { name: html, peerAddress } });
-      }
-      return (await cluster.members()).members.length === 4;
-    }, 'the learner is added');
-    const page = await open('overview');
-    await page.getByText(`${mode === 'plain' ? html : ''} cannot be reached from node1`).waitFor();
-    await rowOf(page, 'Unreachable').click();
-    await page.getByLabel('Details').getByRole('button', { name: 'Promote', exact: true }).click();
-    await page
-      .getByRole('dialog')
-      .getByRole('button', { name: /^Promote / })
-      .click();
-    await page
-      .getByRole('dialog')
-      .getByRole('alert')
-      .getByText(/caught up|in sync|behind/)
-      .waitFor();
-    if (mode === 'plain') await page.getByRole('alert').getByText(html).waitFor();
-    await page.getByRole('button', { name: 'Cancel' }).click();
-    await page.getByRole('button', { name: 'Remove', exact: true }).click();
-    await page.getByRole('dialog').getByText('This member is a learner, so the quorum will not change.').waitFor();
-    assert.equal(await page.locator('main img, main b').count(), 0);
-    await page
-      .getByRole('dialog')
-      .getByRole('button', { name: /^Remove / })
-      .click();
-    await rowOf(page, 'Unreachable').waitFor({ state: 'detached' });
-    assert.equal((await cluster.members()).members.length, 3);
-    await goTo(page, 'overview');
-    if (mode === 'plain') await page.getByRole('listitem').getByText(`${html} was removed`).waitFor();
-  },
-);
+// Only the plain mode can give the learner a name with HTML, so every run has both modes.
+for (const only of ['plain', 'secure'] as const) {
+  browserTest(
+    'the members page can remove a learner after a failed promotion',
+    async ({ site, store, open, mode, t }) => {
+      const { cluster } = store.client;
+      const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
+      const html = '<img src=x onerror=alert(1)><b>bold</b>';
+      t.after(async () => {
+        for (const { id, isLearner } of (await cluster.members()).members) if (isLearner) await cluster.remove(id);
+      });
+      await waitUntil(async () => {
+        if (mode === 'secure')
+          await cluster.add([`https://${peerAddress}`], { isLearner: true }).catch(() => undefined);
+        else {
+          await site.cluster
+            .member('node1')
+            .call({ method: 'POST', path: '/cluster/members', body: { name: html, peerAddress } });
+        }
+        return (await cluster.members()).members.length === 4;
+      }, 'the learner is added');
+      const page = await open('overview');
+      await page.getByText(`${mode === 'plain' ? html : ''} cannot be reached from node1`).waitFor();
+      await rowOf(page, 'Unreachable').click();
+      await page.getByLabel('Details').getByRole('button', { name: 'Promote', exact: true }).click();
+      await page
+        .getByRole('dialog')
+        .getByRole('button', { name: /^Promote / })
+        .click();
+      await page
+        .getByRole('dialog')
+        .getByRole('alert')
+        .getByText(/caught up|in sync|behind/)
+        .waitFor();
+      if (mode === 'plain') await page.getByRole('alert').getByText(html).waitFor();
+      await page.getByRole('button', { name: 'Cancel' }).click();
+      await page.getByRole('button', { name: 'Remove', exact: true }).click();
+      await page.getByRole('dialog').getByText('This member is a learner, so the quorum will not change.').waitFor();
+      assert.equal(await page.locator('main img, main b').count(), 0);
+      await page
+        .getByRole('dialog')
+        .getByRole('button', { name: /^Remove / })
+        .click();
+      await rowOf(page, 'Unreachable').waitFor({ state: 'detached' });
+      assert.equal((await cluster.members()).members.length, 3);
+      await goTo(page, 'overview');
+      if (mode === 'plain') await page.getByRole('listitem').getByText(`${html} was removed`).waitFor();
+    },
+    [only],
+  );
+}
 
 browserTest(
   'a change of members that is repeated after a lost response changes nothing more',

@@ -14,7 +14,7 @@ async function assertNoMarkup(page: Page): Promise<void> {
   assert.equal(await page.locator('.page img, .page b').count(), 0);
 }
 
-browserTest('a failed job can be retried from the queue page', async ({ t, store, open, mode }) => {
+browserTest('a failed job can be retried from the queue page', async ({ t, store, open }) => {
   const name = `retried/${HTML}`;
   const queue = store.queue<string>(name, { attempts: 1, rateLimit: { count: 100, perMs: 90_000 }, keepDoneMs: ttlMs });
   const done: string[] = [];
@@ -41,7 +41,7 @@ browserTest('a failed job can be retried from the queue page', async ({ t, store
     .waitFor();
   await assertNoMarkup(page);
   await screenshot(page, 'failed-job');
-  if (mode === 'plain') await checkAccessibility(page);
+  await checkAccessibility(page);
   await press(page, 'Retry');
   await waitUntil(() => done.length === 1, 'the worker finishes the job');
   assert.deepEqual(done, [HTML]);
@@ -76,7 +76,7 @@ browserTest('a failed job can be retried from the queue page', async ({ t, store
   assert.equal(done.length, 3);
 });
 
-browserTest('the queue page explains that a postponed job is blocking other jobs', async ({ t, store, open, mode }) => {
+browserTest('the queue page explains that a postponed job is blocking other jobs', async ({ t, store, open }) => {
   const queue = store.queue('behind');
   const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
   for (const [group, length] of Object.entries(sizes)) {
@@ -95,7 +95,7 @@ browserTest('the queue page explains that a postponed job is blocking other jobs
   const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
   await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
   await assertNoMarkup(page);
-  if (mode === 'plain') await checkAccessibility(page);
+  await checkAccessibility(page);
   await screenshot(page, 'queue-behind');
   await largest.click();
   await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
@@ -129,7 +129,7 @@ browserTest(
 
 browserTest(
   'the web UI describes a schedule in words and can trigger a run immediately',
-  async ({ t, store, open, mode }) => {
+  async ({ t, store, open }) => {
     const name = `yearly/${HTML}`;
     const work = (): never => {
       throw new Error(`no bank ${HTML}`);
@@ -148,13 +148,13 @@ browserTest(
     await page.getByLabel('Details').getByText(`no bank ${HTML}`).waitFor();
     await page.getByLabel('Details').getByRole('img', { name: '1 run, 1 failed' }).waitFor();
     await assertNoMarkup(page);
-    if (mode === 'plain') await checkAccessibility(page);
+    await checkAccessibility(page);
   },
 );
 
 browserTest(
   "the next candidate wins an election when the leader's lease is revoked in the web UI",
-  async ({ t, store, open, mode }) => {
+  async ({ t, store, open }) => {
     const signal = signalOf(t);
     const leaders: string[] = [];
     for (const [ahead, as] of [HTML, 'second'].entries()) {
@@ -170,14 +170,14 @@ browserTest(
     await page.getByRole('list', { name: 'Waiting' }).getByText('second').waitFor();
     await page.getByRole('list', { name: 'Leader' }).getByText(HTML).waitFor();
     await assertNoMarkup(page);
-    if (mode === 'plain') await checkAccessibility(page);
+    await checkAccessibility(page);
     await page.getByRole('list', { name: 'Leader' }).getByRole('link', { name: 'Lease' }).click();
     await press(page, 'Revoke');
     await page
       .getByRole('dialog')
       .getByText(/^elected\/[0-9a-f]+$/)
       .waitFor();
-    if (mode === 'plain') await checkAccessibility(page);
+    await checkAccessibility(page);
     await press(page, 'Revoke and delete 1 key');
     await waitUntil(() => leaders.length === 2, 'the next candidate leads');
     assert.deepEqual(leaders, [HTML, 'second']);
@@ -206,7 +206,7 @@ browserTest(
   ['secure'],
 );
 
-browserTest('the queue page can list, retry and remove the jobs of one group', async ({ t, store, open, mode }) => {
+browserTest('the queue page can list, retry and remove the jobs of one group', async ({ t, store, open }) => {
   const queue = store.queue('webhooks', { attempts: 1 });
   await queue.addMany([HTML, 'shop-8', HTML].map((group) => ({ value: 'order.paid', group })));
   void queue.work(() => assert.fail('410 Gone'), { ttlMs, signal: signalOf(t) });
@@ -216,7 +216,7 @@ browserTest('the queue page can list, retry and remove the jobs of one group', a
   await page.getByRole('cell', { name: 'shop-8' }).waitFor();
   await page.getByLabel('Show one group').fill(HTML);
   await page.getByRole('cell', { name: 'shop-8' }).waitFor({ state: 'detached' });
-  if (mode === 'plain') await checkAccessibility(page);
+  await checkAccessibility(page);
   await press(page, 'Retry all');
   await page.getByText(`This applies only to the group ${HTML}`).waitFor();
   await assertNoMarkup(page);
@@ -261,7 +261,7 @@ browserTest(
   },
 );
 
-browserTest('the overview page links to failed jobs and missed scheduled runs', async ({ t, store, open, mode }) => {
+browserTest('the overview page links to failed jobs and missed scheduled runs', async ({ t, store, open }) => {
   const [name, pattern, signal] = [`a/${HTML}`, '0 0 29 2 *', signalOf(t)];
   const queue = store.queue(name, { attempts: 1 });
   await queue.add(1);
@@ -275,7 +275,7 @@ browserTest('the overview page links to failed jobs and missed scheduled runs', 
   const links = page.getByRole('list', { name: 'Problems of queues and schedules' }).getByRole('link', { name });
   await links.first().waitFor();
   await assertNoMarkup(page);
-  if (mode === 'plain') await checkAccessibility(page);
+  await checkAccessibility(page);
   await links.first().click();
   await page.getByRole('tab', { name: 'Failed 1', selected: true }).waitFor();
   await page.goBack();

@@ -10,12 +10,12 @@ import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run, runInstall } from './application.js';
 
 /**
- * A build from git takes over a minute of CPU, so only the newer npm builds, and only in the nightly run. Otherwise npm
+ * A build from git takes over a minute of CPU, so only the newer npm builds, and only in a full run. Otherwise npm
  * gets a repository that holds the finished package. installed.slow.test.ts always runs `prepare` in a fresh clone.
  */
 const NPMS = [
   { version: '10.9.8', oldestNode: 20, builds: false },
-  { version: '12.2.3', oldestNode: 22, builds: process.env['NIGHTLY'] === 'true' },
+  { version: '12.2.3', oldestNode: 22, builds: process.env['FEWER_ROUNDS'] !== 'true' },
 ] as const;
 const SDK = '@aws-sdk/credential-provider-node';
 const GIT_URL = 'git+https://…';
