@@ -1,6 +1,6 @@
 /**
- * Tests what both servers refuse or warn of at their start: a path with ~, a rescued backup, a missing certificate, a
- * huge quota.
+ * Tests what both servers refuse or warn of at their start: a path with ~ or a variable, a rescued backup, a missing
+ * certificate, a huge quota.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -56,6 +56,12 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     await (await start('~old/data')).stop();
     renameSync(path.join(cwd, '~old'), path.join(cwd, '~'));
     assert.match((await start('~/data')).text, READY);
+  });
+
+  test(`${program} refuses to create a directory that is named after a variable`, async (t) => {
+    const { cwd, start } = await machine(t, program);
+    assert.match((await start('$HOME/data')).text, /has the variable \$HOME, which only a shell expands/);
+    assert.deepEqual(readdirSync(cwd), []);
   });
 
   test(`${program} refuses to create an empty store while a backup of its deleted data directory exists`, async (t) => {

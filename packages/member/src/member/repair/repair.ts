@@ -18,7 +18,7 @@ import { rm } from 'node:fs/promises';
 import { StoreError } from '@quorate/api';
 import type { Disk, PeerAddress, Tracer } from '@quorate/io';
 import { nodePlatform, systemWallClock } from '@quorate/io/node';
-import { FORCED_FILE, initialiseDirectory } from '@quorate/replica';
+import { FORCED_FILE, FORMER_DATA, initialiseDirectory } from '@quorate/replica';
 import type { Transport } from '@quorate/transport/tcp';
 import {
   FORMER_IDENTITY_FILE,
@@ -48,7 +48,6 @@ import {
  * The files go into the data directory itself, which may be a mount point. Each repair replaces those of the one
  * before.
  */
-export const FORMER_DATA = 'former-data';
 /** Minimum time between two repairs of one member. A machine that goes on corrupting data needs an operator. */
 const REPAIR_PAUSE_MS = 24 * 3_600_000;
 
