@@ -37,6 +37,22 @@ test("a process that takes over as host continues the previous host's backup", a
   );
 });
 
+test('a process that asks for a backup is refused while the host has none', async (t) => {
+  const scene = new Scene(t);
+  const backup = backupIn(scene, 100);
+  const host = await scene.open();
+  for (const more of [{}, { host: false }]) {
+    await assert.rejects(
+      scene.open({ backup, ...more }),
+      /has no backup, so nothing would be backed up: .* stop them all/,
+    );
+  }
+
+  await host.close();
+  const next = await scene.open({ backup });
+  await waitUntil(() => next.backupStatus()?.state === 'ok', 'the first full');
+});
+
 test('open() can be aborted while it is waiting for the backup bucket to become available', async (t) => {
   const scene = new Scene(t);
   const bucket = path.join(scene.root, 'bucket');
