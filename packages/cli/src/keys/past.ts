@@ -23,10 +23,14 @@ export function floorToSecond(dateMs: number): number {
 
 /**
  * Refuses a time after the last write in a file. The file does not record when it was saved, so the store may have
- * changed between that write and that time.
+ * changed between that write and that time. If that write has no date, no time is known to be in the file.
  */
 export function requireTimeInFile(at: number, writtenMs: number | undefined): void {
-  if (writtenMs === undefined || floorToSecond(at) <= writtenMs) return;
+  if (writtenMs === undefined) {
+    const problem = "this copy records no time for its last write, and neither do any of etcd's files";
+    throw new CliFailure(EXIT.failed, `${problem}: use --revision instead of --at, or omit both for its last state`);
+  }
+  if (floorToSecond(at) <= writtenMs) return;
   const problem = `the file ends at ${formatLocalTime(writtenMs)}, and may lack writes from before ${formatLocalTime(floorToSecond(at))}`;
   throw new CliFailure(EXIT.failed, `${problem}: omit --at for this file's last state, or use a newer file`);
 }
@@ -40,7 +44,7 @@ export async function resolveRevision(
   { revision, at }: PointInTimeOptions,
 ): Promise<number | undefined> {
   if (at === undefined) return revision;
-  requireTimeInFile(at, context.offline?.writtenMs);
+  if (context.offline !== undefined) requireTimeInFile(at, context.offline.writtenMs);
 
   const moment = formatLocalTime(floorToSecond(at));
   const { errorTextOf, request } = await import('../connection/http.js');
@@ -55,12 +59,6 @@ export async function resolveRevision(
     throw new BeforeHistoryFailure(
       EXIT.failed,
       `the history does not go back to ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
-    );
-  }
-  if (error === 'no-dates' && context.offline !== undefined) {
-    throw new CliFailure(
-      EXIT.failed,
-      "this copy records no times, and neither do any of etcd's files: use --revision instead of --at",
     );
   }
   if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));

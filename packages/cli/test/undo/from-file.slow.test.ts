@@ -132,7 +132,7 @@ test('a missing, damaged or unrelated file, or a moment that it lacks, changes n
     ['notes.txt', [], 1, /notes\.txt/],
     ['other', [], 1, /nothing was changed: .*other has no key under "app\/"/],
     ['night.db', ['--revision', '99'], 1, /does not have the state of that revision; .* from 1 to 5\n/],
-    ['night.db', ['--at', '2020-01-01T00:00:00Z'], 1, /does not have the state of that time/],
+    ['night.db', ['--at', '2020-01-01T00:00:00Z'], 1, /records no time for its last write/],
   ] as const) {
     const result = await undo(file, [...flags, '--yes']);
     assert.match(result.err, message);
@@ -196,7 +196,28 @@ test('a time after the last write in the file is refused, also with --offline', 
     assert.match(err, /the file ends at \d{4}-\S+, .* omit --at/);
     assert.deepEqual([code, out], [1, '']);
   }
+  const early = await undo('night.db', ['--at', '2020-01-01T00:00:00Z', '--yes']);
+  assert.match(early.err, /does not have the state of that time/);
+  assert.equal(early.code, 1);
   assert.deepEqual(await contents(store), LATER);
+});
+
+test('any time is refused if the last write in the file has no date, also with --offline', async (t) => {
+  const { at, store, undo } = await atQuorate(t);
+  const first = await open({ dir: at('first') });
+  await first.kv.put('app/only', 'first');
+  await first.close();
+
+  const time = ['--at', new Date().toISOString()];
+  for (const { code, out, err } of [
+    await undo('first', [...time, '--yes']),
+    await quorate(['get', 'app/only', '--offline', at('first'), ...time]),
+  ]) {
+    assert.match(err, /records no time for its last write.* use --revision/);
+    assert.deepEqual([code, out], [1, '']);
+  }
+  assert.deepEqual(await contents(store), LATER);
+  assert.equal((await quorate(['get', 'app/only', '--offline', at('first'), '--revision', '2'])).out, 'first\n');
 });
 
 test('a write to a full etcd has an unknown outcome, and a lock fails', { skip: skipWithoutEtcd() }, async (t) => {
