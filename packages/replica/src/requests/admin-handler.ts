@@ -3,6 +3,7 @@
  * store-tasks.ts.
  */
 
+import { pluralize } from '@quorate/common/plural';
 import type { RandomStream, Tracer } from '@quorate/io';
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import { type Failure, failure, success } from '../common/failure.js';
@@ -71,6 +72,8 @@ export class AdminHandler {
   #leaderSinceTick = 0;
   /** The last tick at which Raft was transferring leadership. */
   #transferTick = 0;
+  /** The member to which Raft was transferring it then. */
+  #transferee: MemberId = NO_MEMBER;
 
   constructor(options: AdminHandlerOptions, deps: AdminHandlerDependencies) {
     this.#options = options;
@@ -164,8 +167,11 @@ export class AdminHandler {
     this.#nowTick = nowTick;
     if (this.pending > 0) this.#failMatching(({ deadlineTick }) => deadlineTick <= nowTick, timedOut);
     if (this.#deps.raft.role !== 'leader') return;
-    if (this.#deps.raft.transferee !== NO_MEMBER) this.#transferTick = nowTick;
-    else if (nowTick - this.#transferTick > this.#options.electionTicks) this.#endFailedTransfers();
+    const { transferee } = this.#deps.raft;
+    if (transferee !== NO_MEMBER) {
+      this.#transferTick = nowTick;
+      this.#transferee = transferee;
+    } else if (nowTick - this.#transferTick > this.#options.electionTicks) this.#endFailedTransfers();
     const retries = this.#retries;
     this.#retries = [];
     for (const request of retries) this.perform(request);
@@ -179,9 +185,17 @@ export class AdminHandler {
   #endFailedTransfers(): void {
     if (this.pending === 0) return;
     for (const request of this.#transfers.splice(0)) {
-      this.#deps.requests.end(request, { ...timedOut, outcome: 'unknown' });
+      this.#deps.requests.end(request, failure('timeout', 'unknown', this.#failedTransferMessage()));
     }
     this.#retries.push(...this.#handOvers.splice(0));
+  }
+
+  #failedTransferMessage(): string {
+    const { match, lastIndex } = this.#progress(this.#transferee) ?? { match: 0, lastIndex: 0 };
+    const who = `member ${memberIdText(this.#transferee)}`;
+    if (match >= lastIndex) return `timed out waiting for ${who} to take over`;
+    const lag = pluralize(lastIndex - match, 'entry', 'entries');
+    return `timed out waiting for ${who}, which is ${lag} behind the leader: let it catch up, or choose another member`;
   }
 
   leaderChanged(leader: MemberId, nowTick: number): void {

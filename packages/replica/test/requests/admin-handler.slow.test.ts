@@ -101,6 +101,24 @@ describe('membership requests', () => {
     ]);
   });
 
+  it('a transfer to a member that lags fails with the size of the lag', () => {
+    const cluster = new VirtualCluster(3);
+    cluster.catchUp();
+    const [leader, [lagging]] = [cluster.theLeader, cluster.followers];
+    assert.ok(lagging);
+    const { raft } = lagging.replica ?? assert.fail('the follower is up');
+    const step = raft.step.bind(raft);
+    raft.step = (message) => void (message.type === 'append' || step(message));
+    for (const key of ['a', 'b']) leader.put(key, 'x');
+
+    let message: string | undefined;
+    leader.replica?.administer({ kind: 'transfer', target: lagging.id }, (result) => {
+      message = result.ok ? 'done' : result.message;
+    });
+    cluster.until(() => message !== undefined);
+    assert.match(message ?? '', new RegExp(`member ${lagging.id}, which is \\d+ entries behind the leader`));
+  });
+
   it('a graceful shutdown waits for a pending request', () => {
     const { cluster, leader, follower } = setUp();
     const asked = ask(leader, { kind: 'transfer', target: follower.id });
