@@ -380,6 +380,10 @@ export class Replica implements NetworkInput {
     else this.#requests.disconnected(peer);
   }
 
+  reached(peer: MemberId): void {
+    if (!this.#halted) this.#peers.onReached(peer);
+  }
+
   gone(peer: MemberId): void {
     if (!this.#halted) handleFailureHint(this.#parts(), peer, this.#leaderless, this.#gracefulStop.hasBegun);
   }

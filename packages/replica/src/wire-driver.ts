@@ -38,6 +38,7 @@ export function wireDriver(
     },
     // These methods are bound, because TypeScript accepts a wrapper that omits a parameter.
     unreachable: driver.unreachable.bind(driver),
+    reached: driver.reached.bind(driver),
     gone: driver.gone.bind(driver),
     introduced: driver.introduced.bind(driver),
     refused: driver.refused.bind(driver),

@@ -51,6 +51,8 @@ export interface NetworkInput {
   frame(from: number, channel: PeerChannel, frame: Uint8Array): void;
   /** Called when a connection to the peer is lost or cannot be made. Frames queued for that peer may be lost. */
   unreachable(peer: number): void;
+  /** Called when the peer has accepted a connection from this member. */
+  reached?(peer: number): void;
   /**
    * Called when the peer's process seems to be gone: no connection from it is left, and its address refuses a new one.
    * This hint may be repeated, and a firewall can cause a false one.

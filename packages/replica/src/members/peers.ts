@@ -21,8 +21,10 @@ class PeerState {
   /** The highest protocol version that the peer supports, from its latest handshake. */
   version: number | undefined;
   directoryId: number | undefined;
-  /** The time at which the peer connected, and the tick of its last message. Undefined while it is disconnected. */
-  connection: { readonly sinceMs: number; heardTick: number } | undefined;
+  /** The tick of the peer's last handshake or message. Undefined if the connection has broken since. */
+  heardTick: number | undefined;
+  /** The time of the first contact, in either direction, since the connection last broke. */
+  connectedSinceMs: number | undefined;
   /** True if the connection broke, and the peer has sent nothing since. */
   isUnreachable = false;
   /** True if the connection broke, and the peer has not acknowledged this member as its leader since. */
@@ -122,7 +124,16 @@ export class Peers {
     const state = this.#stateOf(id);
     state.isUnreachable = true;
     state.isCutOff = true;
-    state.connection = undefined;
+    state.heardTick = undefined;
+    state.connectedSinceMs = undefined;
+  }
+
+  /**
+   * Records that the peer has accepted a connection. Followers send each other nothing, so after a reset this is their
+   * only contact until one of them leads.
+   */
+  onReached(id: MemberId): void {
+    this.#stateOf(id).connectedSinceMs ??= this.#clock.nowMs();
   }
 
   heardFrom(id: MemberId): void {
@@ -176,7 +187,7 @@ export class Peers {
   }
 
   #hasConnection(id: MemberId): boolean {
-    return this.#peers.get(id)?.connection !== undefined;
+    return this.#peers.get(id)?.heardTick !== undefined;
   }
 
   #setReportedAddress(id: MemberId, address: string): void {
@@ -189,8 +200,8 @@ export class Peers {
   }
 
   #recordContact(state: PeerState): void {
-    if (state.connection === undefined) state.connection = { sinceMs: this.#clock.nowMs(), heardTick: this.#nowTick };
-    else state.connection.heardTick = this.#nowTick;
+    state.heardTick = this.#nowTick;
+    state.connectedSinceMs ??= this.#clock.nowMs();
   }
 
   /** The highest protocol version that a member supports; undefined if the member is not connected. */
@@ -200,13 +211,13 @@ export class Peers {
 
   /** Milliseconds since the member connected. The clock measures them, because a busy member skips ticks. */
   connectedMs(id: MemberId): number {
-    const contact = this.#peers.get(id)?.connection;
-    return contact === undefined ? 0 : this.#clock.nowMs() - contact.sinceMs;
+    const sinceMs = this.#peers.get(id)?.connectedSinceMs;
+    return sinceMs === undefined ? 0 : this.#clock.nowMs() - sinceMs;
   }
 
   /** The member is connected and has sent something after `tick`. */
   isHeardAfter(id: MemberId, tick: number): boolean {
-    return (this.#peers.get(id)?.connection?.heardTick ?? 0) > tick;
+    return (this.#peers.get(id)?.heardTick ?? 0) > tick;
   }
 
   /** Records a peer's report that this member was removed. Returns false for a repeated report. */

@@ -5,6 +5,7 @@ export function gatedInput(input: Required<NetworkInput>, enter: (run: () => voi
   return {
     frame: (from, channel, frame) => enter(input.frame.bind(input, from, channel, frame.slice())),
     unreachable: (...all) => enter(() => input.unreachable(...all)),
+    reached: (...all) => enter(() => input.reached(...all)),
     gone: (...all) => enter(() => input.gone(...all)),
     introduced: (...all) => enter(() => input.introduced(...all)),
     refused: (...all) => enter(() => input.refused(...all)),
