@@ -326,6 +326,14 @@ test('QUORATE_CLUSTER_VERSION_MAX is refused below the lowest version that membe
   );
 });
 
+test('QUORATE_CLUSTER_VERSION_MAX is refused above the highest version that members speak', () => {
+  const files = [0, 1].map((step) => `${SEED_FILE}QUORATE_CLUSTER_VERSION_MAX=${VERSIONS.highest + step}\n`);
+  assert.deepEqual(
+    files.map((file) => parse({ file }).ok),
+    [true, false],
+  );
+});
+
 test('a misspelt variable that would leave a member alone or open is refused', () => {
   for (const name of ['SERVICE_RAFT_JOIN', ' QUORATE_ROOT_PASSWORD', 'quorate.root.password', 'QUORATE_ENV_FILE']) {
     assert.equal(parse({ file: SEED_FILE, env: { [name]: 'a:1' } }).ok, false, name);
