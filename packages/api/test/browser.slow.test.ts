@@ -1,4 +1,5 @@
 /** Tests the client in a real browser, where a page makes cross-origin requests to a Quorate member. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -10,6 +11,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { CHROMIUM_FLAGS } from '@quorate/testkit/common/chromium';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import { rolldown } from 'rolldown';
 
@@ -74,11 +76,10 @@ test('the store can be used from a web page in Chromium', { skip }, async () => 
   const servers = await EtcdServers.start({ command: QUORATE_ETCD, flags: { cors: origin } });
   endpoint = servers.endpoints[0] ?? '';
   const profile = mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
-  const flags = ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking'];
-  const own = ['--disable-component-update', '--disable-sync', `--user-data-dir=${profile}`];
+  const flags = ['--headless', ...CHROMIUM_FLAGS, `--user-data-dir=${profile}`];
   // Disable the sandbox when running as root, because Chromium otherwise refuses to start.
   const asRoot = process.getuid?.() === 0 ? ['--no-sandbox'] : [];
-  const browser = spawn('chromium', [...flags, ...own, ...asRoot, origin], { stdio: 'ignore' });
+  const browser = spawn('chromium', [...flags, ...asRoot, origin], { stdio: 'ignore' });
   const ended = new Promise((resolve) => browser.once('exit', resolve));
   try {
     assert.deepEqual(JSON.parse(String((await told)[0])), [

@@ -4,17 +4,9 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
+import { CHROMIUM_FLAGS } from '@quorate/testkit/common/chromium';
 import { findTool } from '@quorate/testkit/common/tools';
 import type { Browser, Page } from 'playwright-core';
-
-const FLAGS = [
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-  '--disable-quic',
-  '--no-first-run',
-  '--disable-gpu',
-];
 
 export interface TabOptions {
   /** The window's width in pixels. Default: 1440. */
@@ -33,7 +25,7 @@ export async function launch(): Promise<Browser> {
     throw new Error('chromium is missing: run tools/install-test-tools.sh, and see .tools/logs');
   }
   const { chromium } = await import('playwright-core');
-  return chromium.launch({ executablePath, args: FLAGS });
+  return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS] });
 }
 
 /**
