@@ -16,18 +16,16 @@ concurrency:
   group: test-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
-# A release runs all rounds and cases, as the nightly run does, but with the usual seed.
-env:
-  NIGHTLY: ${{ github.event_name == 'schedule' || github.ref_type == 'tag' }}
-  TEST_SEED: ${{ github.ref_type == 'tag' && '1000000' || '' }}
-
 jobs:
   # GitHub sets CI=true, so a missing tool fails its test.
   linux:
     name: Linux, Node.js 24, all tests
     runs-on: ubuntu-24.04
-    # The nightly run has three times the rounds.
+    # The nightly run has all rounds and cases. So has a release, but with the usual seed.
     timeout-minutes: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 180 || 90 }}
+    env:
+      NIGHTLY: ${{ github.event_name == 'schedule' || github.ref_type == 'tag' }}
+      TEST_SEED: ${{ github.ref_type == 'tag' && '1000000' || '' }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -78,6 +76,8 @@ jobs:
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: sh tools/install-test-tools.sh debian
       - run: npm test -- --each-node
+        env:
+          NIGHTLY: ${{ github.event_name == 'schedule' }}
 
   # These systems need only Node.js: no make, no shell script and no other program.
   portable:
