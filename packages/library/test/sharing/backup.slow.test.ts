@@ -48,6 +48,9 @@ test('a process that asks for a backup is refused while the host has none', asyn
     );
   }
 
+  const unexpanded = { ...backup, url: `${backup.url}/$STAGE` };
+  await assert.rejects(scene.open({ backup: unexpanded }), /the backup URL has the variable/);
+
   await host.close();
   const next = await scene.open({ backup });
   await waitUntil(() => next.backupStatus()?.state === 'ok', 'the first full');

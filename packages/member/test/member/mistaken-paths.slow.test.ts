@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { open } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 
-const VARIABLES = ['${HOME}', '$HOME', '$(pwd)', 'kv-${STAGE}'];
+const VARIABLES = ['${HOME}', '$HOME', '$S3_DIR', '$(pwd)', 'kv-${STAGE}'];
 
 function folder(t: TestContext): (...names: string[]) => string {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-paths-'));

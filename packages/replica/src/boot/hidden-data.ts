@@ -3,7 +3,10 @@ import { type Disk, DiskError } from '@quorate/io';
 import { IDENTITY_FILE, WAL_DIRECTORY } from '@quorate/wal';
 import { StartRefused } from './boot-steps.js';
 
-/** The subdirectory in which a repair or a rejoin keeps the member's own old files. */
+/**
+ * The subdirectory in which a repair or a rejoin keeps the member's own old files, until the next one. It lies inside
+ * the data directory, which may be a mount point.
+ */
 export const FORMER_DATA = 'former-data';
 
 const ETCD_DATA_MESSAGE =

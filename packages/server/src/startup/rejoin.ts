@@ -10,7 +10,7 @@
  */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { BOOTSTRAP_LIST_FILE, MEMBER_DATA } from '@quorate/replica';
+import { BOOTSTRAP_LIST_FILE, FORMER_DATA, MEMBER_DATA } from '@quorate/replica';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';
@@ -68,7 +68,7 @@ export function completeSettingAside(given: string, log: Log): void {
 }
 
 function archiveDirsFor(dir: string): readonly [string, string] {
-  return [`${dir}.removed`, path.join(dir, 'former-data')];
+  return [`${dir}.removed`, path.join(dir, FORMER_DATA)];
 }
 
 function moveData(dir: string, kept: string): void {

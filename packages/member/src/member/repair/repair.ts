@@ -44,10 +44,6 @@ import {
   writeRepairs,
 } from './records.js';
 
-/**
- * The files go into the data directory itself, which may be a mount point. Each repair replaces those of the one
- * before.
- */
 /** Minimum time between two repairs of one member. A machine that goes on corrupting data needs an operator. */
 const REPAIR_PAUSE_MS = 24 * 3_600_000;
 
