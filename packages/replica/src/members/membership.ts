@@ -207,9 +207,8 @@ function checkQuorumAfterAdd(
     );
   }
 
-  const isHealthy = (id: MemberId): boolean =>
-    isStrict ? view.isStable(id) : view.isActive(id) && !view.isUnreachable(id);
-  const up = voters.filter(isHealthy).length;
+  const connected = voters.filter((id) => (isStrict ? view.isStable(id) : view.isActive(id)));
+  const up = connected.filter((id) => !view.isUnreachable(id)).length;
   if (up >= quorum) return undefined;
 
   const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
@@ -217,7 +216,8 @@ function checkQuorumAfterAdd(
     'unhealthy',
     `cannot add a member: ${quorum} voters are required, but only ${up} are up${since}`,
   );
-  return { ...refusal, transient: isStrict ? false : 'new-leader' };
+  // A voter whose link was reset long ago counts once it has acknowledged a new leader.
+  return { ...refusal, transient: isStrict && connected.length < quorum ? false : 'new-leader' };
 }
 
 export type UpdatePlan = { readonly kind: 'update'; readonly publication: Publication } | RefusedPlan;

@@ -72,8 +72,8 @@ export class AdminHandler {
   #leaderSinceTick = 0;
   /** The last tick at which Raft was transferring leadership. */
   #transferTick = 0;
-  /** The member to which Raft was transferring it then. */
-  #transferee: MemberId = NO_MEMBER;
+  /** The target at that tick, and the number of entries that it lacked. Writes resume afterwards, and add to them. */
+  #transferee = { id: NO_MEMBER, lag: 0 };
 
   constructor(options: AdminHandlerOptions, deps: AdminHandlerDependencies) {
     this.#options = options;
@@ -170,7 +170,8 @@ export class AdminHandler {
     const { transferee } = this.#deps.raft;
     if (transferee !== NO_MEMBER) {
       this.#transferTick = nowTick;
-      this.#transferee = transferee;
+      const { match = 0, lastIndex = 0 } = this.#progress(transferee) ?? {};
+      this.#transferee = { id: transferee, lag: lastIndex - match };
     } else if (nowTick - this.#transferTick > this.#options.electionTicks) this.#endFailedTransfers();
     const retries = this.#retries;
     this.#retries = [];
@@ -184,18 +185,13 @@ export class AdminHandler {
    */
   #endFailedTransfers(): void {
     if (this.pending === 0) return;
+    const { id, lag } = this.#transferee;
+    const cause = lag > 0 ? `was still ${pluralize(lag, 'entry', 'entries')} behind the leader` : 'did not take over';
+    const message = `the transfer timed out, because member ${memberIdText(id)} ${cause}`;
     for (const request of this.#transfers.splice(0)) {
-      this.#deps.requests.end(request, failure('timeout', 'unknown', this.#failedTransferMessage()));
+      this.#deps.requests.end(request, failure('timeout', 'unknown', message));
     }
     this.#retries.push(...this.#handOvers.splice(0));
-  }
-
-  #failedTransferMessage(): string {
-    const { match, lastIndex } = this.#progress(this.#transferee) ?? { match: 0, lastIndex: 0 };
-    const who = `member ${memberIdText(this.#transferee)}`;
-    if (match >= lastIndex) return `timed out waiting for ${who} to take over`;
-    const lag = pluralize(lastIndex - match, 'entry', 'entries');
-    return `timed out waiting for ${who}, which is ${lag} behind the leader: let it catch up, or choose another member`;
   }
 
   leaderChanged(leader: MemberId, nowTick: number): void {

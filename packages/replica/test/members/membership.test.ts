@@ -253,6 +253,12 @@ describe('planAddByUrls', () => {
     assert.equal(admit(young, ['http://new:1']), 'to vote');
   });
 
+  it('in strict mode, waits for a connected voter that has acknowledged nothing since its link broke', () => {
+    const view = { ...cluster({ unreachable: [3] }), isStable: () => true };
+    const plan = planAddByUrls(view, { peerUrls: ['http://new:1'], isLearner: false, isStrict: true }, NEW_ID, 1);
+    assert.deepEqual(plan.kind === 'refused' && [plan.failure.code, plan.transient], ['unhealthy', 'new-leader']);
+  });
+
   for (const urls of [
     [],
     ['new:1'],

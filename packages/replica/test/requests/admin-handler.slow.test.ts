@@ -101,23 +101,30 @@ describe('membership requests', () => {
     ]);
   });
 
-  it('a transfer to a member that lags fails with the size of the lag', () => {
-    const cluster = new VirtualCluster(3);
-    cluster.catchUp();
-    const [leader, [lagging]] = [cluster.theLeader, cluster.followers];
-    assert.ok(lagging);
-    const { raft } = lagging.replica ?? assert.fail('the follower is up');
-    const step = raft.step.bind(raft);
-    raft.step = (message) => void (message.type === 'append' || step(message));
-    for (const key of ['a', 'b']) leader.put(key, 'x');
+  for (const [missed, cause] of [
+    [2, /^the transfer timed out, because member \d was still \d entries behind the leader$/],
+    [0, /^the transfer timed out, because member \d did not take over$/],
+  ] as const) {
+    it(`a transfer that times out says whether its target lagged (${missed} missed writes)`, () => {
+      const cluster = new VirtualCluster(3);
+      cluster.catchUp();
+      const [leader, [target]] = [cluster.theLeader, cluster.followers];
+      assert.ok(target);
+      const { raft } = target.replica ?? assert.fail('the follower is up');
+      const step = raft.step.bind(raft);
+      raft.step = (message) => void (['append', 'timeout-now'].includes(message.type) || step(message));
+      for (let at = 0; at < missed; at += 1) leader.put('before', 'x');
 
-    let message: string | undefined;
-    leader.replica?.administer({ kind: 'transfer', target: lagging.id }, (result) => {
-      message = result.ok ? 'done' : result.message;
+      let message: string | undefined;
+      leader.replica?.administer({ kind: 'transfer', target: target.id }, (result) => {
+        message = result.ok ? 'done' : result.message;
+      });
+      // This write waits until Raft gives up, so it is no part of the lag.
+      leader.put('after', 'x');
+      cluster.until(() => message !== undefined);
+      assert.match(message ?? '', cause);
     });
-    cluster.until(() => message !== undefined);
-    assert.match(message ?? '', new RegExp(`member ${lagging.id}, which is \\d+ entries behind the leader`));
-  });
+  }
 
   it('a graceful shutdown waits for a pending request', () => {
     const { cluster, leader, follower } = setUp();

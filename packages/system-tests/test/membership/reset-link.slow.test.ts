@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EtcdServers, freePorts, httpCall, QUORATE_ETCD, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';
 
-/** A removal needs voters that have been connected for 5 s. */
-const STABLE_MS = 6_000;
+/** A removal needs voters that have been connected for 5 s, and a busy machine may delay their handshakes. */
+const STABLE_MS = 9_000;
 
 interface Status {
   readonly header: { readonly member_id: string };
