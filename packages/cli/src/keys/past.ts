@@ -27,8 +27,8 @@ export function floorToSecond(dateMs: number): number {
  */
 export function requireTimeInFile(at: number, writtenMs: number | undefined): void {
   if (writtenMs === undefined) {
-    const problem = "this copy records no time for its last write, and neither do any of etcd's files";
-    throw new CliFailure(EXIT.failed, `${problem}: use --revision instead of --at, or omit both for its last state`);
+    const problem = 'this copy records no time for its last write, so it may lack writes from before your time';
+    throw new CliFailure(EXIT.failed, `${problem}: use --revision, or a newer file. etcd's files record no times`);
   }
   if (floorToSecond(at) <= writtenMs) return;
   const problem = `the file ends at ${formatLocalTime(writtenMs)}, and may lack writes from before ${formatLocalTime(floorToSecond(at))}`;

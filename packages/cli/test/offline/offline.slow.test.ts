@@ -338,7 +338,10 @@ test("a crashed etcd's directory is read with a warning, and gets advice that fi
   assert.match(err, /the last writes may be missing/);
   assert.match((await quorate(`snapshot restore ${dir} --data-dir strict`)).err, /log is ahead of its database/);
   assert.match((await quorate(`ls --offline ${dir}/member`)).err, /`member` of etcd's data directory: name its parent/);
-  assert.match((await quorate(`get old --at 2020-01-01T00:00Z --offline ${dir}`)).err, /etcd's files: use --revision/);
+  assert.match(
+    (await quorate(`get old --at 2020-01-01T00:00Z --offline ${dir}`)).err,
+    /use --revision.*etcd's files record no times/,
+  );
 
   rmSync(path.join(dir, 'member', 'wal'), { recursive: true });
   assert.match((await quorate(`get old --offline ${dir}`)).err, /the last writes may be missing/);
