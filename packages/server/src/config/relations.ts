@@ -1,5 +1,5 @@
 /** The rules that involve several settings. */
-import { urlVariableProblem } from '@quorate/backup/url-variable';
+import { backupUrlProblem } from '@quorate/common/variable';
 import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { openPortErrors } from './open-ports.js';
@@ -52,7 +52,7 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);
-  const urlProblem = urlVariableProblem(config.backupUrl ?? '');
+  const urlProblem = backupUrlProblem(config.backupUrl ?? '');
   if (urlProblem !== undefined) errors.push(`QUORATE_BACKUP_URL: ${urlProblem}`);
   errors.push(...openPortErrors(config));
 

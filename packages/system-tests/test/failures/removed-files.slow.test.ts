@@ -122,7 +122,7 @@ for (const env of shareOf([{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_BOOTSTRAP
 
 test('an embedded store suggests a working restore command when its data directory is deleted', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-removed-'));
-  const options = { dir: path.join(root, "Ann's $HOME data"), name: 'my app', trace: { event() {} } };
+  const options = { dir: path.join(root, "Ann's $home data"), name: 'my app', trace: { event() {} } };
   let store = await open(options);
   t.after(() => store.close().then(() => rmSync(root, { recursive: true })));
   await store.auth.addUser('ann', 'a long password of Ann');

@@ -7,7 +7,7 @@ import type { Check, FieldChecks } from '@quorate/api/arguments';
 import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS, type BackupOptions, type BackupS3Options } from '@quorate/backup/options';
-import { urlVariableProblem } from '@quorate/backup/url-variable';
+import { backupUrlProblem } from '@quorate/common/variable';
 
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
 const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
@@ -50,7 +50,7 @@ const checkFields = checks.record(BACKUP_CHECKS);
 export const backupOptions: Check<BackupOptions | 'none'> = (name, value) => {
   if (value === 'none') return value;
   const options = checkFields(name, value);
-  const problem = urlVariableProblem(options.url);
+  const problem = backupUrlProblem(options.url);
   if (problem !== undefined) throw invalid(problem);
   return options;
 };
