@@ -47,8 +47,8 @@ const OPTIONS = {
 const PROCESSES = availableParallelism() + 1;
 /** Number of further processes, which run only the files that mostly wait. */
 const WAITING_PROCESSES = 2;
-/** The longest file has taken eight minutes beside the others, and CI's machine may be half as fast. */
-const LIMITS: Limits = { fileMs: 1_800_000, exitMs: 120_000 };
+/** The longest file takes 25 minutes beside the others on two slow cores. */
+const LIMITS: Limits = { fileMs: 3_000_000, exitMs: 120_000 };
 const COSTLIEST = 10;
 const PROGRESS_MS = { quick: 10_000, other: 60_000 };
 

@@ -43,7 +43,7 @@ test('a store still opens after another was created inside its directory', async
 test('open() creates no directory that is named after a variable, but uses one that exists', async (t) => {
   for (const name of [...VARIABLES, '%APPDATA%']) {
     const at = folder(t);
-    await assert.rejects(countIn(at(name, 'kv')), (error: Error) => error.message.includes(`the variable ${name},`));
+    await assert.rejects(countIn(at(name, 'kv')), (error: Error) => error.message.includes(`a variable in ${name},`));
     assert.deepEqual(readdirSync(at()), []);
 
     mkdirSync(at(name));

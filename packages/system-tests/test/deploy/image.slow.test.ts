@@ -197,15 +197,17 @@ describe('container images', { skip: process.platform !== 'linux' && 'they are m
 
   it('quorate runs as a non-root user', async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
-    const chroot = toolFor(t, 'chroot');
-    if (chroot === undefined) return;
+    const file = toolFor(t, 'chroot')?.file;
+    if (file === undefined) return;
+    // The image lacks the files that the test's NODE_OPTIONS names.
+    const chroot = (...words: string[]): Promise<string> => run(file, words, folder, { NODE_OPTIONS: undefined });
     const { User: user, Entrypoint: entrypoint } = config('quorate');
     assert.equal(user, '65532:65532');
-    const said = await chroot.run(`--userspec=${user}`, await unpack('quorate'), ...entrypoint, '--version');
+    const said = await chroot(`--userspec=${user}`, await unpack('quorate'), ...entrypoint, '--version');
     assert.match(said, /^\d+\.\d+\.\d+\n$/);
     const load =
       "require('/opt/quorate/dist/programs/import-optional.cjs')('@aws-sdk/credential-provider-node').then((sdk) => console.log(typeof sdk.defaultProvider))";
-    assert.equal(await chroot.run(inLayout('quorate', 'root'), '/usr/local/bin/node', '-e', load), 'function\n');
+    assert.equal(await chroot(inLayout('quorate', 'root'), '/usr/local/bin/node', '-e', load), 'function\n');
   });
 
   it("the command and health probes from kubeadm's etcd manifest work with the image", async (t) => {

@@ -10,7 +10,7 @@ import { statusOf } from '../common/support.js';
 
 test('links that drop large packets fail status --strict, and the advice to stop the leader works', async (t) => {
   // A long election timeout keeps the leader on a busy machine.
-  const linked = await startLinked(QUORATE_ETCD, 3, { 'election-timeout': '1000' });
+  const linked = await startLinked(QUORATE_ETCD, 3, { 'election-timeout': '2000' });
   t.after(() => linked.stop());
   const { servers, links } = linked;
   const leader = await waitUntil(async () => {

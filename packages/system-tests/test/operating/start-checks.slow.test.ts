@@ -60,7 +60,7 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
 
   test(`${program} refuses to create a directory that is named after a variable`, async (t) => {
     const { cwd, start } = await machine(t, program);
-    assert.match((await start('$HOME/data')).text, /has the variable \$HOME, which only a shell expands/);
+    assert.match((await start('$HOME/data')).text, /has a variable in \$HOME, which only a shell expands/);
     assert.deepEqual(readdirSync(cwd), []);
   });
 

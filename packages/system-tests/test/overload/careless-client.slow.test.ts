@@ -51,20 +51,11 @@ async function burden(client: CarelessClient, target: Target, isHttp2: boolean):
   await Promise.all(inputs.map((input) => client.send(target, input, isHttp2)));
 }
 
-/** Returns the watches and the reads of ranges. A share has one of each, because the watches fill the budget. */
-function floodTargets(turn: number): readonly Target[] {
-  const all = allTargets();
-  const chosen = [/^\/(?:etcdserverpb\.Watch|v3\/watch)/, /^\/etcdserverpb\.KV\/Range/].flatMap((paths) => {
-    const alike = all.filter((one) => paths.test(one.path));
-    return shareOf(alike, turn);
-  });
-  return all.filter((one) => chosen.includes(one));
-}
-
 /**
  * Thousands of small requests at once, and enough large ones to exceed the heap, where the member keeps them for long.
  */
-async function flood(client: CarelessClient, targets: readonly Target[]): Promise<void> {
+async function flood(client: CarelessClient): Promise<void> {
+  const targets = allTargets().filter((one) => /^\/(?:etcdserverpb\.(?:Watch|KV\/Range)|v3\/watch)/.test(one.path));
   for (const target of targets) {
     client.reconnect();
     await Promise.all(Array.from({ length: 1500 }, () => client.send(target, 'greedy', true)));
@@ -121,7 +112,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
       await waitUntil(() => client.heldBytes <= PROBE_BYTES + (turn === 0 ? STRANGER_BYTES : limit), what);
     }
   }
-  for (const [turn, client] of clients.entries()) await flood(client, floodTargets(turn));
+  for (const client of clients) await flood(client);
 
   // An operator's work succeeds while the careless client holds all that it can.
   assert.ok((await requestBytes(leader, 'used')) > limit / 2);
