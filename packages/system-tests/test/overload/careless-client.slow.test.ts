@@ -19,6 +19,7 @@ import { allTargets, CarelessClient, LARGE, type Target } from './careless-clien
 import type { Experience } from './second-user.js';
 
 const MIB = 1024 * 1024;
+const HEAP_MIB = 128;
 const STRANGER_BYTES = 5 * MIB;
 const PROBE_BYTES = 4 * MIB;
 const PASSWORD = 'a good password';
@@ -67,12 +68,12 @@ async function flood(client: CarelessClient): Promise<void> {
 async function start(t: TestContext, ca: TestCa): Promise<ProcessCluster> {
   const { certFile, keyFile } = ca.issue('member', 'server');
   const cluster = await ProcessCluster.create({
-    command: shortLivedCommand,
+    // Node.js would ignore NODE_OPTIONS in the env file, because the test runner has set that variable.
+    command: () => shortLivedCommand().toSpliced(1, 0, `--max-old-space-size=${HEAP_MIB}`),
     size: 2,
     env: {
       // The flood stalls a member for seconds if it gets only a small share of a CPU.
       QUORATE_ELECTION_TIMEOUT: '10s',
-      NODE_OPTIONS: '--max-old-space-size=128',
       QUORATE_ROOT_PASSWORD: PASSWORD,
       QUORATE_JOIN_TOKEN: 'the-token-of-this-cluster',
       QUORATE_TLS_CERT_FILE: certFile,
@@ -96,6 +97,7 @@ it("a misbehaving client can neither exhaust a member's heap nor lock out other 
   for (let count = 0; count < 8; count += 1) await storeOf(root).kv.put(`${LARGE}${count}`, 'v'.repeat(MIB));
   const elections = await metric(leader, 'etcd_server_leader_changes_seen_total');
   const limit = await requestBytes(leader, 'limit');
+  assert.ok(limit < HEAP_MIB * MIB, 'the member has its small heap');
   const workerData = { address: leader.address, token: bert };
   const second = new Worker(new URL('./second-user.js', import.meta.url), { workerData });
   t.after(() => second.terminate());
