@@ -334,11 +334,12 @@ test('QUORATE_CLUSTER_VERSION_MAX is refused above the highest version that memb
   );
 });
 
+const refusalOfUrl = (url: string): string =>
+  refused({ file: `${SEED_FILE}QUORATE_BACKUP_KEY_FILE=none\nQUORATE_BACKUP_URL=${url}\n` }).join();
+
 test("a variable in the backup's URL is refused, with the cure for its kind of bucket", () => {
-  const refusalOf = (url: string): string =>
-    refused({ file: `${SEED_FILE}QUORATE_BACKUP_KEY_FILE=none\nQUORATE_BACKUP_URL=${url}\n` }).join();
-  assert.match(refusalOf('s3://bucket/$S3_PREFIX/kv'), /the variable \$S3_PREFIX, .* A new URL begins a new backup/);
-  assert.match(refusalOf('file:///backups/$HOST'), /the variable \$HOST, .* as %24$/);
+  assert.match(refusalOfUrl('s3://bucket/$S3_PREFIX/kv'), /the variable \$S3_PREFIX, .* A new URL begins a new backup/);
+  assert.match(refusalOfUrl('file:///backups/$HOST'), /the variable \$HOST, .* as %24$/);
 });
 
 test('a misspelt variable that would leave a member alone or open is refused', () => {

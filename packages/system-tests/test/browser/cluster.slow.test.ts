@@ -52,23 +52,20 @@ browserTest('the overview shows the new leader after the old one is killed', asy
   await page.getByText(/^Healthy\. node/).waitFor();
 });
 
-browserTest(
-  'the members page warns that writes will pause, then transfers leadership',
-  async ({ site, open }) => {
-    const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
-    const page = await open('members');
-    const dialog = await begin(page, target, 'Make leader');
-    await dialog.getByText(/holds new writes back/).waitFor();
-    await checkAccessibility(page);
-    // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
-    await waitUntil(async () => {
-      if (await dialog.isVisible()) {
-        await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
-      }
-      return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
-    }, `${target} leads`);
-  },
-);
+browserTest('the members page warns that writes will pause, then transfers leadership', async ({ site, open }) => {
+  const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
+  const page = await open('members');
+  const dialog = await begin(page, target, 'Make leader');
+  await dialog.getByText(/holds new writes back/).waitFor();
+  await checkAccessibility(page);
+  // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
+  await waitUntil(async () => {
+    if (await dialog.isVisible()) {
+      await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
+    }
+    return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
+  }, `${target} leads`);
+});
 
 // Only the plain mode can give the learner a name with HTML, so every run has both modes.
 for (const only of ['plain', 'secure'] as const) {
@@ -82,9 +79,9 @@ for (const only of ['plain', 'secure'] as const) {
         for (const { id, isLearner } of (await cluster.members()).members) if (isLearner) await cluster.remove(id);
       });
       await waitUntil(async () => {
-        if (mode === 'secure')
+        if (mode === 'secure') {
           await cluster.add([`https://${peerAddress}`], { isLearner: true }).catch(() => undefined);
-        else {
+        } else {
           await site.cluster
             .member('node1')
             .call({ method: 'POST', path: '/cluster/members', body: { name: html, peerAddress } });
