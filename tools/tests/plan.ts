@@ -8,7 +8,7 @@ const UNMEASURED = { quick: { cpuSeconds: 0.2, seconds: 0.2 }, slow: { cpuSecond
 /** Seconds that a file takes to load, beside the modules that it shares with its neighbours. */
 const LOADING_SECONDS = 0.05;
 /** Seconds of slow tests for one shared process. More would save loading time, but leave a CPU idle at the end. */
-const GROUP_SECONDS = 40;
+const GROUP_SECONDS = 80;
 /** A file mostly waits if it takes this many times as long as it computes. */
 const WAITING_RATIO = 5;
 
