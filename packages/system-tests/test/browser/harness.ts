@@ -62,6 +62,10 @@ export async function clickAgain(target: Locator): Promise<void> {
   await target.click();
 }
 
+const CLOSE_TIMEOUT_MS = 20_000;
+/** Some calls of the browser have no time limit. One that hangs must not keep the later tests from running. */
+const TEST_TIMEOUT_MS = 600_000;
+
 let browser: Promise<Browser> | undefined;
 const sites = new Map<Mode, Promise<Site>>();
 
@@ -72,9 +76,17 @@ after(() =>
   ]),
 );
 
+/** Chromium may never confirm the closing of a tab that is loading a page. The next test then gets a new browser. */
+async function closeTabs(running: Browser): Promise<void> {
+  const closed = Promise.all(running.contexts().map((context) => context.close()));
+  if ((await Promise.race([closed, sleep(CLOSE_TIMEOUT_MS, 'hung', { ref: false })])) !== 'hung') return;
+  browser = undefined;
+  await running.close();
+}
+
 /** Defines a test that needs the browser, but neither of the shared clusters. */
 export function tabTest(name: string, body: (visit: Visit) => Promise<void>): void {
-  test(name, { skip: skipWithout('chromium') }, async (t) => {
+  test(name, { skip: skipWithout('chromium'), timeout: TEST_TIMEOUT_MS }, async (t) => {
     browser ??= launch();
     const running = await browser;
     const faults: string[] = [];
@@ -88,7 +100,7 @@ export function tabTest(name: string, body: (visit: Visit) => Promise<void>): vo
       }
       throw error;
     } finally {
-      await Promise.all(running.contexts().map((context) => context.close()));
+      await closeTabs(running);
     }
     assert.deepEqual(faults, []);
   });

@@ -14,7 +14,7 @@ browserTest(
     const second = await open('overview', { user: 'two-tabs', member: site.cluster.member('node2') });
     await sees(second, /^Healthy/);
     await press(first, 'Log out');
-    await second.getByRole('heading', { name: 'Log in' }).waitFor();
+    for (const page of [first, second]) await page.getByRole('heading', { name: 'Log in' }).waitFor();
     assert.doesNotMatch(await second.evaluate<string>('JSON.stringify(sessionStorage)'), /token/);
   },
   SECURE,
