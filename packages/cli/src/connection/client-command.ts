@@ -18,6 +18,8 @@ const TIMEOUT_MAX_MS = 24 * 86_400_000;
 export interface ServedCopy {
   readonly endpoint: string;
   readonly about: PageCopy;
+  /** The wall-clock time from which the leases' remaining times count, if the copy records it. */
+  readonly leaseDateMs: number | undefined;
 }
 
 export interface ClientFlags extends TlsFlags, UserFlag {

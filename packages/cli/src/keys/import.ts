@@ -19,7 +19,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
 
   await withStore(io, options, async (store) => {
     const batches = new BatchWriter(store);
-    const omissions: SkippedCounts = { leased: 0, flagged: 0 };
+    const omissions: SkippedCounts = { leased: 0, flagged: 0, expired: 0 };
     let isBegun = false;
     let count: number;
     const step = { label: 'importing', unit: 'bytes', total: isPiped ? undefined : sizeOfFile(file) };
@@ -57,12 +57,13 @@ function partialFailure(cause: StoreError): CliFailure {
   return new CliFailure(code, `${message}; a part of the keys may have been imported`, { cause });
 }
 
-function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {
+function warnAboutSkipped(io: CliIo, { leased, flagged, expired }: SkippedCounts): void {
   if (leased > 0) {
     io.err(
       `quorate: warning: skipped ${pluralize(leased, 'key')} attached to leases or sessions, because the export ` +
         'does not include their TTLs; use `quorate migrate` to copy an etcd cluster with its leases\n',
     );
   }
+  if (expired > 0) io.err(`quorate: skipped ${pluralize(expired, 'key')} that expired after the export\n`);
   if (flagged > 0) io.err(`quorate: warning: ignored the flags of ${pluralize(flagged, 'key')}\n`);
 }

@@ -34,7 +34,8 @@ export function serveCopy(io: CliIo, { state, about }: LoadedCopy): ServedCopy {
   // A job's wait and a schedule's next run count from the copy's time, in every store of this process.
   const { writtenMs } = about;
   if (writtenMs !== undefined) systemClock.dateMs = () => writtenMs;
-  return { endpoint: socketEndpoint(SOCKET_NAME), about };
+  const { epochMs, timeMs } = state.store;
+  return { endpoint: socketEndpoint(SOCKET_NAME), about, leaseDateMs: epochMs === 0 ? undefined : epochMs + timeMs };
 }
 
 /** One end of a connection, with the methods of a socket that our clients and servers use. */
