@@ -22,7 +22,8 @@ export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullab
   rootPassword: setting(
     'QUORATE_ROOT_PASSWORD',
     text('one line of at most 1024 characters', /^\P{Cc}{1,1024}$/u),
-    'initial password for the root user; setting it enables authentication before any client is served',
+    'password of the root user; setting it enables authentication before any client is served, and a restart with ' +
+      'another value changes the password',
     { secret: true, etcd: 'refused' },
   ),
   rootCertificate: setting(

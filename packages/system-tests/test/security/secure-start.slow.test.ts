@@ -34,6 +34,24 @@ it('TLS and certificate authentication for root can be set up with two commands'
   assert.match((await quorate(['get', 'a'], anna)).err, /permission denied/);
 });
 
+it("a changed QUORATE_ROOT_PASSWORD is root's password once the member is ready", async (t) => {
+  const member = await lone(t, {});
+  await member.kill();
+  const put = async (password: string) =>
+    await quorate(['put', 'a', 'b'], { QUORATE_ENDPOINTS: member.address, QUORATE_USER: `root:${password}` });
+  const isReady = async (): Promise<boolean> => {
+    const result = await member.call({ method: 'GET', path: '/readyz' });
+    return result.kind === 'answer' && result.status === 200;
+  };
+  for (const password of ['the leaked password', 'a fresh password']) {
+    await member.kill('SIGTERM');
+    member.start('--root-password', password);
+    await waitUntil(isReady, 'the member is ready');
+    assert.equal((await put(password)).code, 0);
+  }
+  assert.match((await put('the leaked password')).err, /authentication failed/);
+});
+
 it('a restart does not reset a changed root password to its initial value', async (t) => {
   const member = await lone(t, FIRST);
   await member.waitReady();
