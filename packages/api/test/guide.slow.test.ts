@@ -36,10 +36,11 @@ const PAGES = [
 /** A block of JavaScript on a page, with the link to its file if there is one. */
 const BLOCK = /(\[(examples\/[\w/.-]+\.m?[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
-/** Programs that run until they are stopped. example.slow.test.ts and chat.slow.test.ts run them. */
+/** Programs that run until they are stopped. The slow tests example, chat and deployments run them. */
 const ENDLESS = [
   'examples/failover.mjs',
   'examples/together.mjs',
+  'examples/embedding/containers.mjs',
   'examples/chat/server.mjs',
   'examples/chat/worker.mjs',
 ];

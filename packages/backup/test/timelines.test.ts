@@ -11,9 +11,10 @@ import {
   recordUnprovenOrigin,
 } from '../src/format/notes.js';
 import type { TimelineRecord } from '../src/format/records.js';
+import { markName } from '../src/owner/notes.js';
 import { readCatalog, readTimelines } from '../src/read/catalog.js';
 import { listFullBackups } from '../src/read/full-backups.js';
-import { inheritedSuspectBackups, otherTimelines } from '../src/read/lineage.js';
+import { chooseTimeline, inheritedSuspectBackups, otherTimelines } from '../src/read/lineage.js';
 import { checkRestorable } from '../src/read/restorable.js';
 import { deleteTimeline, planPrune, planRetention, verifyRetentionPlan } from '../src/retention.js';
 import { at, id, inMemory, LATEST, momentAt, OTHER_KEY, restore, timelineOf, Writer } from './history.js';
@@ -480,4 +481,20 @@ test('a restore warns if the target revision number was reused after forceNewClu
     (await restore(archive, { kind: 'revision', revision })).reading.warnings.join();
   assert.match(await warningsAt(30), /timeline 1{16} may have a different state at revision 30/);
   assert.equal(await warningsAt(50), '');
+});
+
+test('a late upload of a cluster that an automatic restore has replaced does not make the backup ambiguous', async () => {
+  const { archive, bucket } = inMemory();
+  const [parent, frozen, current] = [timelineOf('1'), childOf('1', '2', 100, 10, 10), childOf('1', '3', 200, 10, 10)];
+  for (const timeline of [parent, frozen, current]) await fill(archive, timeline);
+  const choose = async (): Promise<string> => chooseTimeline(await readCatalog(archive)).id;
+
+  await assert.rejects(choose(), /2 timelines that could each be the latest/);
+  await bucket.put(markName(frozen.clusterId, current.clusterId), Uint8Array.of(10));
+  await assert.rejects(choose(), /has grown since/);
+  await bucket.put(markName(parent.clusterId, current.clusterId), Uint8Array.of(10));
+  assert.equal(await choose(), current.id);
+  // A restore that has crashed before its first upload replaces no timeline.
+  await bucket.put(markName(current.clusterId, 77), Uint8Array.of(10));
+  assert.equal(await choose(), current.id);
 });

@@ -10,10 +10,11 @@ const LINES_MAX = 200_000;
 /** Seeds for runs in which a member loses its disk after the cluster is created. */
 const SEEDS = [3, 6];
 
-function together(seed: number, faults: RunResult['scenario']['faults']): RunResult {
+function together(seed: number, faults: RunResult['scenario']['faults'], isEmbedded = false): RunResult {
   const change = {
     members: 3,
     founding: 'together',
+    isEmbedded,
     plan: 'none',
     faults,
     stormMs: 8_000,
@@ -62,4 +63,10 @@ test('a wiped member that bootstrapped a second cluster halts on contact with th
   const stopped = results.flatMap((result) => linesWith(result, 'bootstrapped, from another data directory'));
   assert.ok(stopped.length > 0);
   for (const line of stopped) assert.match(line, / n1 +member halts: /);
+});
+
+test('under the rules of open(), an initial member that lost its disk returns under a new id by itself', () => {
+  const results = SEEDS.map((seed) => together(seed, { wipe: 1 }, true));
+  assert.ok(results.some((result) => linesWith(result, 'asks for a new id: gets').length > 0));
+  for (const result of results) assert.equal(linesWith(result, 'bootstraps itself').length, 3);
 });

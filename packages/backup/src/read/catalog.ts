@@ -9,6 +9,7 @@ import type { Archive } from '../format/archive.js';
 import { isId, parseTimelineName, TIMELINES_FOLDER, timelineName } from '../format/names.js';
 import { readNotes, type TimelineNotes } from '../format/notes.js';
 import type { TimelineRecord, VerificationRecord } from '../format/records.js';
+import { readSuccessors } from '../owner/notes.js';
 import { type Fork, findForks } from './forks.js';
 import { type FullBackup, isFinished, isUsable, listFullBackups } from './full-backups.js';
 import { gapsIn, type IndexRange, type LogFileRun, listRuns } from './log-runs.js';
@@ -19,6 +20,8 @@ export interface Timeline {
   /** Undefined if neither the timeline's own record nor a full backup is readable. */
   readonly record: TimelineRecord | undefined;
   readonly children: readonly string[];
+  /** Ids of the clusters whose automatic restores have replaced this timeline's cluster. */
+  readonly successors: readonly number[];
   readonly fulls: readonly FullBackup[];
   /** The log files, summarised as gapless sequences by one leader. */
   readonly runs: readonly LogFileRun[];
@@ -75,7 +78,7 @@ export interface RecentFilesFilter {
   readonly sinceMs?: number;
 }
 
-async function timelineIdsFromRecords(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
+export async function timelineIdsFromRecords(archive: Archive, signal?: AbortSignal): Promise<string[]> {
   const ids: string[] = [];
   for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal)) {
     ids.push(...page.flatMap(({ name }) => parseTimelineName(name) ?? []));
@@ -160,6 +163,7 @@ async function listTimeline(
   return {
     id,
     record,
+    successors: record === undefined ? [] : await readSuccessors(archive, record.clusterId, signal),
     fulls: fulls.map((full) => ({ ...full, mayBeOfCopy: isUsable(full) && mayBeFromClone(full, runs, fulls) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
@@ -194,8 +198,10 @@ export async function readCatalog(
         ])
       : [recent.timeline];
 
-  const listed: Omit<Timeline, 'children'>[] = [];
-  for (const id of ids) listed.push(await listTimeline(archive, id, signal, recent));
+  // A host that replaces containers leaves a timeline for each deployment.
+  const list = (id: string, requestSignal: AbortSignal): Promise<Omit<Timeline, 'children'>> =>
+    listTimeline(archive, id, requestSignal, recent);
+  const listed = await mapInParallel([...ids], list, signal);
   listed.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
 
   const timelines = listed.map((timeline) => ({

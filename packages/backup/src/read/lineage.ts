@@ -82,6 +82,14 @@ export function hasData({ fulls, runs }: Timeline): boolean {
   return runs.length > 0 || fulls.some(isFinished);
 }
 
+/**
+ * Whether an automatic restore has made `successor` the backup's owner in place of `timeline`. That is final, even if
+ * an upload of the replaced cluster arrives afterwards, as from a process that was frozen.
+ */
+function isReplacedBy({ successors }: Timeline, { record }: Timeline): boolean {
+  return record !== undefined && successors.includes(record.clusterId);
+}
+
 /** Explains why a timeline has no usable full backup. */
 export function noFullBackupError({ id, fulls, record }: Timeline): ArchiveError {
   const newest = fulls.at(-1);
@@ -113,6 +121,7 @@ function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
     const { record } = timeline;
     if (hasData(timeline) || record === undefined || record.timeMs < (current.record?.timeMs ?? 0)) continue;
     if (ancestorsOf(catalog, current).includes(timeline)) continue;
+    if (isReplacedBy(timeline, current) || isReplacedBy(current, timeline)) continue;
     const lineage = [timeline, ...ancestorsOf(catalog, timeline)];
     const branch = lineage.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
     if (branch !== undefined && branch.index >= current.lastIndex) continue;
@@ -128,7 +137,7 @@ function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
  * same times and revisions.
  */
 export function requireParentEnded(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
-  if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity)) {
+  if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity) && !isReplacedBy(parent, child)) {
     throw ambiguousTimelineError(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
   }
   if (parent.notes.autoBranches.includes(child.id)) {
@@ -216,7 +225,9 @@ export function chooseTimeline(catalog: Catalog): Timeline {
 
   const withData = catalog.timelines.filter(hasData);
   const ancestors = new Set(withData.flatMap((timeline) => ancestorsOf(catalog, timeline)));
-  const leaves = withData.filter((timeline) => !ancestors.has(timeline));
+  const leaves = withData.filter(
+    (timeline) => !ancestors.has(timeline) && !withData.some((other) => isReplacedBy(timeline, other)),
+  );
   const [unknown] = leaves.flatMap(({ record, problems }) => (record === undefined ? problems : []));
   if (unknown !== undefined) throw unknown.withLastGood(undefined);
 

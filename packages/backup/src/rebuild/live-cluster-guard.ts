@@ -24,9 +24,13 @@ export async function isBackupGrowing(
   signal?: AbortSignal,
 ): Promise<boolean> {
   const quietMs = Math.min(UPLOAD_WAIT_MAX_MS, 2 * intervalMs + UPLOAD_ALLOWANCE_MS);
-  const { index, timeMs } = latest.moment;
-  const waitMs = Math.min(quietMs, timeMs + quietMs - Date.now());
+  const waitMs = Math.min(quietMs, latest.moment.timeMs + quietMs - Date.now());
   if (waitMs > 0) await delay(waitMs, undefined, { signal });
+  return await hasGrown(archive, latest, signal);
+}
+
+export async function hasGrown(archive: Archive, latest: RebuildResult, signal?: AbortSignal): Promise<boolean> {
+  const { index } = latest.moment;
   return (await findLogEnd(archive, latest.timeline, index, signal)).index > index;
 }
 

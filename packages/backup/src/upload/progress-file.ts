@@ -40,6 +40,8 @@ const CONTENT_SHAPE: JsonShape<ProgressFileContent> = {
 };
 
 export class ProgressFile {
+  /** True if the data directory has had a backup at this very URL. */
+  readonly isContinued: boolean = false;
   readonly #file: string;
   #content: ProgressFileContent;
   #pendingWrite: Promise<void> = Promise.resolve();
@@ -49,7 +51,9 @@ export class ProgressFile {
     this.#content = { url: url.replace(/\/+$/, '') };
     try {
       const stored = parseWithShape(readFileSync(this.#file), CONTENT_SHAPE);
-      if (stored?.url === this.#content.url) this.#content = stored;
+      if (stored?.url !== this.#content.url) return;
+      this.#content = stored;
+      this.isContinued = true;
     } catch {
       // The member has seen no backup yet.
     }

@@ -1,90 +1,17 @@
 /** Tests empty members in this process, with and without `restore`, beside a backup in a directory. */
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { type MemberStore, type OpenOptions, open } from '@quorate/member';
-import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
+import { type OpenOptions, open } from '@quorate/member';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { Link } from '@quorate/testkit/servers/link';
 import { REVISION_GAP } from '../../src/common/options.js';
-import { openArchive } from '../../src/open.js';
-import { CLUSTER_ID, History, put } from './history.js';
-
-const NAMES = ['a', 'b', 'c'] as const;
-
-/** A directory for members and their bucket. Members that are still open or opening end with the test. */
-class Site {
-  readonly root = mkdtempSync(path.join(tmpdir(), 'quorate-if-empty-'));
-  readonly bucket = path.join(this.root, 'bucket');
-  readonly url = pathToFileURL(this.bucket).href;
-  /** The members' trace events, as `name event reason`. */
-  readonly events: string[] = [];
-  readonly #stop = new AbortController();
-  readonly #opened: Promise<MemberStore>[] = [];
-
-  constructor(t: TestContext) {
-    mkdirSync(this.bucket);
-    t.after(async () => {
-      this.#stop.abort();
-      await Promise.allSettled(this.#opened.map(async (opened) => (await opened).close({ timeoutMs: 200 })));
-      rmSync(this.root, { recursive: true });
-    });
-  }
-
-  /** Fills the bucket with a backup in which `saved` is `yes`. */
-  async save(options?: Parameters<typeof History.begin>[1]): Promise<History> {
-    const history = await History.begin(await openArchive({ url: this.url }), options);
-    await history.log(put('saved', 'yes'));
-    return history;
-  }
-
-  open(name: string, options: Partial<OpenOptions> = {}): Promise<MemberStore> {
-    const opened = open({
-      dir: path.join(this.root, name),
-      name,
-      backup: { url: this.url, keyFile: 'none', intervalMs: 100 },
-      restore: 'if-empty',
-      electionMs: STEADY_ELECTION_MS,
-      segmentBytes: 65_536,
-      signal: this.#stop.signal,
-      trace: { event: (event, { reason = '' }) => void this.events.push(`${name} ${event} ${String(reason)}`) },
-      ...options,
-    });
-    opened.catch(() => {});
-    this.#opened.push(opened);
-    return opened;
-  }
-
-  /** Returns a function that opens a member of a static cluster of three. */
-  async list(options: Partial<OpenOptions> = {}): Promise<(name: (typeof NAMES)[number]) => Promise<MemberStore>> {
-    const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-    const members = NAMES.map((name, at) => ({ name, peerUrls: [`http://${addresses[at]}`] }));
-    const cluster = { token: 'the same', members, state: 'new' } as const;
-    return (name) =>
-      this.open(name, {
-        ...options,
-        cluster,
-        clientAddress: `${name}:2379`,
-        peer: { listen: addresses[NAMES.indexOf(name)] as string },
-      });
-  }
-
-  async saw(pattern: RegExp): Promise<void> {
-    const evidence = (): string => this.events.join('\n');
-    await waitUntil(() => this.events.some((event) => pattern.test(event)), String(pattern), { evidence });
-  }
-
-  get restorers(): string[] {
-    return this.events.filter((event) => event.endsWith(' restored ')).map((event) => event.split(' ')[0] as string);
-  }
-}
-
-async function saved(store: MemberStore): Promise<string | undefined> {
-  return (await store.kv.get('saved'))?.value.toString();
-}
+import { CLUSTER_ID, put } from './history.js';
+import { Site, saved } from './site.js';
 
 /**
  * Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled.
@@ -208,6 +135,8 @@ it('a member postpones its restore while the cluster that wrote the backup is st
     }, 'the upload');
   };
   await upload('yes');
+  // A member of a release that writes no notes shows only at its peer port.
+  rmSync(path.join(site.bucket, 'owner'), { recursive: true });
   const opening = site.open('new');
   await site.saw(new RegExp(`new waiting-to-restore member .* still runs at ${advertise}`));
   await upload('at the last moment');
@@ -234,7 +163,7 @@ it('a member postpones its restore while new files are still appearing in the ba
 it('a static cluster waits for all its members, and then restores the backup on only one of them', async (t) => {
   const site = new Site(t);
   await site.save();
-  const start = await site.list();
+  const start = await site.list({}, true);
   const two = [start('a'), start('b')];
   await site.saw(/a waiting-for-members a restore from the backup needs all listed members: waiting for c/);
   const stores = await Promise.all([...two, start('c')]);
@@ -252,9 +181,9 @@ it('a static cluster waits for all its members, and then restores the backup on 
   await assert.rejects(start('a'), /has already been bootstrapped/);
 });
 
-it('a majority of members can bootstrap a static cluster if there is no backup to restore', async (t) => {
+it("under etcd's rules, a majority can bootstrap a static cluster if there is no backup to restore", async (t) => {
   const site = new Site(t);
-  const start = await site.list();
+  const start = await site.list({}, true);
   const [b] = await Promise.all([start('b'), start('c')]);
   await b.kv.put('saved', 'live');
   await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
@@ -279,13 +208,13 @@ it('a member without `restore` waits for an unreadable bucket, and refuses to st
 it('a listed member without `restore` refuses beside a backup, without waiting for all others', async (t) => {
   const site = new Site(t);
   await site.save();
-  const start = await site.list(UNSET);
+  const start = await site.list(UNSET, true);
   await assert.rejects(Promise.race([start('b'), start('c')]), HOLDS_BACKUP);
 });
 
 it('a late member without `restore` joins the cluster whose backup it finds', async (t) => {
   const site = new Site(t);
-  const start = await site.list(UNSET);
+  const start = await site.list(UNSET, true);
   const [b] = await Promise.all([start('b'), start('c')]);
   await b.kv.put('saved', 'live');
   await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
@@ -306,6 +235,21 @@ it('a member does not restore a backup that lacks a change of users in its rescu
   rmSync(path.join(site.root, 'a'), { recursive: true });
   await second.stopped;
   await assert.rejects(site.open('a'), /a\.rescued-.* may lack the last changes of users/);
+});
+
+it('a member restores a backup that lacks only the bookkeeping in its rescued file', async (t) => {
+  const site = new Site(t);
+  const first = await site.open('a');
+  await first.kv.put('saved', 'yes', { ttlMs: 3_600_000 });
+  await first.close({ timeoutMs: 30_000 });
+
+  // Each start adds entries without a revision.
+  const second = await site.open('a', { backup: 'none', restore: undefined });
+  await second.ready();
+  rmSync(path.join(site.root, 'a'), { recursive: true });
+  await second.stopped;
+  assert.ok(readdirSync(site.root).some((name) => name.startsWith('a.rescued-')));
+  assert.equal(await saved(await site.open('a')), 'yes');
 });
 
 it("open() rejects restore: 'if-empty' without the `backup` option", async () => {

@@ -1,7 +1,7 @@
 /** Tests copies of the data directories of running members, over TCP with and without TLS. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -14,6 +14,13 @@ import { queryPeer } from '@quorate/transport/tcp';
 import { type Member, type OpenOptions, open } from '../../src/index.js';
 
 const isLasting = (file: string) => !/^lock-|\.tmp$/.test(path.basename(file));
+
+/** Makes the record of the last start look like one from a file system without birth times. */
+function forgetBirthTimes(dir: string): void {
+  const file = path.join(dir, 'last-start');
+  const { peerAddress, inode } = JSON.parse(readFileSync(file, 'utf8'));
+  writeFileSync(file, JSON.stringify({ peerAddress, inode, birthNs: '0' }));
+}
 
 async function clonedCluster(t: TestContext, size: number, isSecure: boolean, kind: 'listed' | 'joined' = 'listed') {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-copies-'));
@@ -77,9 +84,9 @@ for (const isSecure of [false, true]) {
 }
 
 test('a copy at a new address starts only once the move is declared, although its original is down', async (t) => {
-  const { start, originals, addresses, root } = await clonedCluster(t, 3, false, 'joined');
+  const { start, originals, root } = await clonedCluster(t, 3, false, 'joined');
   await originals[2]?.close();
-  const refusal = new RegExp(`is a copy of the one with which member m2 ran at ${addresses[2]}.*delete .*last-start`);
+  const refusal = /is a copy of the one with which member m2 last ran.*delete .*last-start/;
   for (let restarts = 0; restarts < 2; restarts += 1) await assert.rejects(start('copy', 2), refusal);
 
   const dir = path.join(root, 'copy', 'm2');
@@ -98,8 +105,9 @@ test('a copy at a new address starts only once the move is declared, although it
 });
 
 test("a copy whose start has failed at the original's address is still a copy at a new one", async (t) => {
-  const { start, originals, addresses } = await clonedCluster(t, 3, false, 'joined');
+  const { start, originals, addresses, root } = await clonedCluster(t, 3, false, 'joined');
   await originals[2]?.close();
+  forgetBirthTimes(path.join(root, 'copy', 'm2'));
   const peer = { listen: '192.0.2.1:21001', advertise: addresses[2], trustedNetwork: true };
   await assert.rejects(start('copy', 2, { peer }), /cannot listen/);
   await assert.rejects(start('copy', 2), /is a copy/);
@@ -107,7 +115,7 @@ test("a copy whose start has failed at the original's address is still a copy at
 
 for (const [name, recorded] of Object.entries({
   'after it was renamed': {},
-  'if its birth time was unknown at the last start': { birthNs: '0' },
+  'if its birth time was unknown at the last start': { birthNs: '0', fileBirthNs: undefined },
 })) {
   test(`a member's own directory starts at a new address ${name}`, async (t) => {
     const { start, originals, root } = await clonedCluster(t, 3, false, 'joined');
@@ -123,15 +131,35 @@ for (const [name, recorded] of Object.entries({
   });
 }
 
-test('a directory that was copied to another disk starts at its old address', async (t) => {
-  const { start, originals, root } = await clonedCluster(t, 3, false, 'joined');
-  await originals[2]?.close();
-  const dir = path.join(root, 'larger-disk');
-  cpSync(path.join(root, 'original', 'm2'), dir, { recursive: true });
+for (const kind of ['joined', 'listed'] as const) {
+  test(`files that are unpacked into a ${kind} member's own directory start only once that is declared`, async (t) => {
+    const { start, originals, root } = await clonedCluster(t, 3, false, kind);
+    await originals[2]?.close();
+    const dir = path.join(root, 'original', 'm2');
+    const archive = path.join(root, 'archive');
+    cpSync(dir, archive, { recursive: true });
+    for (const name of readdirSync(dir)) rmSync(path.join(dir, name), { recursive: true });
+    cpSync(archive, dir, { recursive: true });
+    await assert.rejects(start('original', 2), /is a copy of the one with which member m2 last ran/);
 
-  const member = await start('original', 2, { dir });
-  await member.ready();
-  assert.equal(String((await member.kv.get('place'))?.value), 'original');
+    rmSync(path.join(dir, 'last-start'));
+    const member = await start('original', 2);
+    await member.ready();
+    assert.equal(String((await member.kv.get('place'))?.value), 'original');
+  });
+}
+
+test("a copy starts at its old address under etcd's rules, and where the file system has no birth times", async (t) => {
+  const { start, originals, addresses, root } = await clonedCluster(t, 3, false);
+  for (const n of [1, 2]) {
+    await originals[n]?.close();
+    const dir = path.join(root, `larger-disk-${n}`);
+    cpSync(path.join(root, 'original', `m${n}`), dir, { recursive: true });
+    if (n === 1) forgetBirthTimes(dir);
+    const member = await start('original', n, { dir, peer: { listen: addresses[n] ?? '', isLikeEtcd: n === 2 } });
+    await member.ready();
+    assert.equal(String((await member.kv.get('place'))?.value), 'original');
+  }
 });
 
 test('a copied data directory can start as a separate cluster with forceNewCluster', async (t) => {
@@ -150,7 +178,9 @@ test('a copy of a single-member cluster can start alongside its original', async
 });
 
 test('a member whose disk hangs bars its replacement, but only until that member has ended', async (t) => {
-  const { start, addresses, originals: members } = await clonedCluster(t, 2, false);
+  const { start, addresses, originals: members, root } = await clonedCluster(t, 2, false);
+  // The copy stands for the original's own volume.
+  rmSync(path.join(root, 'copy', 'm0', 'last-start'));
   // Only the originals' locks have been renewed too long ago.
   const originals = new Set<LockRenewer>();
   const confirm = t.mock.method(LockRenewer.prototype, 'confirm', function (this: LockRenewer) {

@@ -30,7 +30,10 @@ const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
 
 let clusters = 0;
 
-/** A group of members that run in this process. A member keeps its data directory when it is stopped. */
+/**
+ * A group of members that run in this process. A member keeps its data directory when it is stopped. They follow the
+ * rules of quorate-etcd, under which more can go wrong. listed-members.slow.test.ts tests those of open().
+ */
 class StaticMembers {
   readonly #members: StaticMember[];
   readonly #folder: string;
@@ -75,7 +78,7 @@ class StaticMembers {
     const member = await open({
       dir: path.join(this.#folder, name),
       name,
-      peer: { listen: address },
+      peer: { listen: address, isLikeEtcd: true },
       clientUrls: [`http://${name}:2379`],
       clientAddress: `${name}:2379`,
       cluster: { token: 'a token', members, state: options.state ?? 'new' },

@@ -16,6 +16,7 @@
  *     alone      --bootstrap             a majority, because the rest are too few to have acknowledged a write
  *     alone      --bootstrap-expect 1    all members in --join
  *     together   --bootstrap-expect 3    all members in --join, of which the first three bootstrap
+ *     listed     open({ cluster })       all members of the list
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  *
  * The addresses in --join-also count for rules 2 and 3 only, so they need not respond.

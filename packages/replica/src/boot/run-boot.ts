@@ -3,7 +3,10 @@ import type { BootResult } from './boot.js';
 import type { BootSequence, BootStep, BootStepResult } from './boot-steps.js';
 
 /** Simulated members boot without `restores`, so they never read a backup. */
-export type AsyncBootStep = Exclude<BootStep, { readonly kind: 'breathe' | 'before-bootstrap' | 'read-backup' }>;
+export type AsyncBootStep = Exclude<
+  BootStep,
+  { readonly kind: 'breathe' | 'before-bootstrap' | 'read-backup' | 'take-backup' }
+>;
 
 /**
  * Runs the boot sequence. `carryOut` must execute each step and then call next() with the step's result.

@@ -4,6 +4,7 @@ import type { PeerAddress } from '@quorate/io';
 import type { MemoryDisk } from '@quorate/io/virtual';
 import type {
   AddRequest,
+  AdminOperation,
   AdminResponse,
   AsyncBootStep,
   BootStepResult,
@@ -11,6 +12,7 @@ import type {
   ConnectingPeer,
   Driver,
   Replica,
+  Result,
 } from '@quorate/replica';
 import type { Platform } from '@quorate/state-machine';
 import type { MemoryNetwork } from '@quorate/transport/virtual';
@@ -43,6 +45,8 @@ export interface MemberHandle {
    */
   runInProcess(incarnation: Incarnation, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
+  /** Returns false if the member is down. */
+  administer(operation: AdminOperation, done: (result: Result<AdminResponse>) => void): boolean;
 }
 
 /** A process whose replica has just started. */
@@ -87,6 +91,7 @@ export interface BootstrapStrategy {
 
 /** The parts of the simulation that a member uses. */
 export interface MemberEnvironment {
+  readonly members: readonly MemberHandle[];
   readonly scenario: Scenario;
   readonly tamper: Tamper;
   readonly schedule: EventQueue;

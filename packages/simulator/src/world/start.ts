@@ -8,9 +8,12 @@ import {
   type BootStepResult,
   type BootstrapMode,
   boot,
+  failure,
   type HaltReason,
   type JoiningMember,
   type JoinStepResult,
+  type LostMember,
+  type ReplaceStepResult,
   runBoot,
   StartRefused,
 } from '@quorate/replica';
@@ -22,6 +25,8 @@ import type { SeededRandom } from './random.js';
 
 /** Delay in ticks before a member retries an unanswered join request. */
 const JOIN_RETRY_TICKS = 20;
+const LOST_RESPONSE_CHANCE = 0.2;
+const NO_RESPONSE = failure('timeout', 'unknown', 'no member has responded');
 
 export interface StartupDependencies {
   readonly member: MemberHandle;
@@ -58,6 +63,7 @@ export class MemberStartup {
       peerAddress: member.address,
       clientAddress: '',
       segmentBytes: scenario.segmentBytes,
+      isLikeEtcd: scenario.isEmbedded !== true,
     };
 
     const booting = boot({ ...about, bootstrapMode: beginning, forceNewCluster: isForced, times: BOOTSTRAP_TIMES }, io);
@@ -84,6 +90,10 @@ export class MemberStartup {
         joining();
         if (founding.mayBootstrap(member)) schedule.after(0, () => enter({ kind: 'found' }));
         else this.#join(step.request, enter);
+        break;
+
+      case 'replace':
+        this.#replace(step, enter);
         break;
 
       case 'await-caller': {
@@ -129,6 +139,29 @@ export class MemberStartup {
       const members = response.members.map(({ id, peerAddress }) => ({ id, address: peerAddress }));
       done({ kind: 'joined', clusterId, memberId, members });
     });
+  }
+
+  /** Asks a running member for a new id. A request or its response may get lost. */
+  #replace({ memberId: id, instance }: LostMember, done: (result: ReplaceStepResult) => void): void {
+    const { members, scenario, schedule, log } = this.#world;
+    const { member, random } = this.#deps;
+    let isOver = false;
+    const end = (result: ReplaceStepResult): void => {
+      if (isOver) return;
+      isOver = true;
+      log.note(
+        'member',
+        member.name,
+        `asks for a new id: ${result.ok ? `gets ${result.value.memberId}` : result.message}`,
+      );
+      schedule.after(result.ok ? 1 : JOIN_RETRY_TICKS * scenario.tickMs, () => done(result));
+    };
+    const choices = random.stream('new id');
+    const others = members.filter((other) => other !== member && other.replica !== undefined);
+    schedule.after(2 * scenario.requestTimeoutTicks * scenario.tickMs, () => end(NO_RESPONSE));
+    if (others.length === 0) return;
+    const respond = choices.chance(LOST_RESPONSE_CHANCE) ? (): void => {} : end;
+    schedule.after(1, () => choices.pick(others).administer({ kind: 'replace', id, instance }, respond));
   }
 
   /** Simulates an operator who makes the member join the existing cluster instead of bootstrapping it. */

@@ -6,7 +6,7 @@
 import type { Tracer } from '@quorate/io';
 import { StartRefused } from '@quorate/replica';
 import type { MemberSettings } from '../arguments/options.js';
-import { type StartOptions, warnOfBackupWait } from '../start/start.js';
+import { type BackupReader, warnOfBackupWait } from '../start/start.js';
 import type { LatestBackupReader } from './latest-backup.js';
 
 /** Returns undefined if the member ignores any backup. `foundNothing` is called if there is none to restore. */
@@ -14,7 +14,7 @@ export function backupReader(
   settings: Partial<Pick<MemberSettings, 'backup' | 'restore' | 'signal' | 'trace'>>,
   trace: Tracer,
   foundNothing?: () => void,
-): StartOptions['readBackup'] {
+): BackupReader | undefined {
   const { backup, restore, signal } = settings;
   if (restore === 'never' || typeof backup !== 'object') return undefined;
 
@@ -24,7 +24,7 @@ export function backupReader(
   };
 
   let latest: LatestBackupReader | undefined;
-  return async (shouldRebuild) => {
+  const read: BackupReader['read'] = async (shouldRebuild) => {
     if (shouldRebuild && restore === undefined) {
       throw new StartRefused(
         `the data directory is empty, but ${backup.url} holds a backup, so this member will not create an empty store. ` +
@@ -46,4 +46,5 @@ export function backupReader(
     if (result.kind === 'empty' && restore !== undefined) foundNothing?.();
     return result;
   };
+  return { read, take: async (own) => (await latest?.take(own)) === true };
 }

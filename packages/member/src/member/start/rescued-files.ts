@@ -13,6 +13,7 @@ import path from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import type { BackupOptions } from '@quorate/backup/options';
 import { type OpenOptions, restoresBackup } from '../arguments/options.js';
+import { readBackupState } from './read-state.js';
 import { inspectSnapshot } from './restore.js';
 
 export function rescuedFileName(dir: string, memberId: number): string {
@@ -62,7 +63,7 @@ async function restoreRefusal(
   { signal, waiting }: StartingMember,
 ): Promise<string | undefined> {
   try {
-    const { currentTimeline, openArchive, readCatalog } = await import('@quorate/backup');
+    const { currentTimeline, openArchive, readCatalog, rebuild } = await import('@quorate/backup');
     const archive = await openArchive(backup, { mustExist: true, waiting });
     const catalog = await readCatalog(archive, signal);
     // An abandoned timeline can have higher revisions, if an older backup file was restored without a bump.
@@ -72,12 +73,13 @@ async function restoreRefusal(
     const { clusterId, index, revision } = await inspectSnapshot(createReadStream(file));
     if (revision < highestRevision) return undefined;
     if (revision === highestRevision) {
-      // A change of users, roles or leases has no revision, so only the log shows whether it was uploaded.
-      const isUploaded =
-        !(timeline instanceof Error) && timeline.record?.clusterId === clusterId && index <= timeline.lastIndex;
-      return isUploaded
-        ? undefined
-        : 'will not restore the continuous backup, which may lack the last changes of users';
+      const refusal = 'will not restore the continuous backup, which may lack the last changes of users';
+      if (timeline instanceof Error || timeline.record?.clusterId !== clusterId) return refusal;
+      if (index <= timeline.lastIndex) return undefined;
+      // Later entries without a revision are changes of users, or mere bookkeeping such as the time of the leases.
+      const saved = (await readBackupState(createReadStream(file), 0, () => {})).state.store.auth;
+      const uploaded = (await rebuild(archive, { kind: 'latest' }, { catalog, signal })).state.store.auth;
+      return saved.revision === uploaded.revision && saved.isEnabled === uploaded.isEnabled ? undefined : refusal;
     }
     return `will not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;
   } catch (error) {

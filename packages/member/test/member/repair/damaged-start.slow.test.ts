@@ -197,7 +197,14 @@ describe('a member with damaged files', () => {
       const booting = (): ReturnType<typeof boot> => boot({ ...options, bootstrapMode: { kind: 'found' } }, seams);
       try {
         const booted = await withRepair({ ...settings, dir: at, disk, transport, trace: noTrace }, () =>
-          start(booting(), { folder: {} as OpenDirectory, transport, listen: [], hasFixedPort: false }),
+          start(booting(), {
+            ...settings,
+            trace: noTrace,
+            folder: {} as OpenDirectory,
+            transport,
+            listen: [],
+            hasFixedPort: false,
+          }),
         );
         return booted.identity.memberId;
       } catch (error) {

@@ -1,0 +1,54 @@
+import { createServer } from 'node:http';
+import { open } from 'quorate';
+
+const {
+  PORT = '3000',
+  HOST,
+  DATA_DIR = '/tmp/my-app',
+  BACKUP_URL = '',
+  BACKUP_KEY_FILE = '',
+} = process.env;
+const stopping = new AbortController();
+
+// No await: open() waits for the old instance, which the host may stop only once this one is healthy.
+const opening = open({
+  dir: DATA_DIR,
+  backup: { url: BACKUP_URL, keyFile: BACKUP_KEY_FILE },
+  restore: 'if-empty',
+  signal: stopping.signal,
+});
+
+const server = createServer(async (request, response) => {
+  if (request.url === '/health') return void response.end('ok');
+  try {
+    const store = await opening; // a request waits here during a handover
+    response.end(`invoice ${await store.kv.increment('invoices')}`);
+  } catch (error) {
+    console.error(error);
+    response.writeHead(503).end();
+  }
+}).listen(Number(PORT), HOST);
+
+// The store stops by itself if another instance has replaced it, as after a freeze.
+void opening
+  .then((store) => store.stopped)
+  .catch((error) => error)
+  .then((error) => {
+    if (error === undefined || stopping.signal.aborted) return;
+    console.error(`the store has stopped: ${error.message}`);
+    process.exit(1);
+  });
+
+async function closeAndExit() {
+  const store = await opening.catch(() => undefined);
+  await store?.close(); // uploads the last writes, and hands the store over
+  process.exit();
+}
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => {
+    stopping.abort();
+    server.close(closeAndExit);
+    setInterval(() => server.closeIdleConnections(), 20);
+    setTimeout(closeAndExit, 5_000); // a stream may keep its connection for ever
+  });
+}

@@ -1,0 +1,138 @@
+/**
+ * The notes through which a backup has one owner (docs/internals/backup-format.md). A *run* is one process of one
+ * member, and has a note in the bucket. A restore asks each run whether it is alive, and the run answers by taking a
+ * new name. The restore marks the clusters that stay silent as replaced, and a member that finds this mark stops.
+ *
+ * Each side writes before it lists, so at least one sees the other. That needs no conditional write, and compares no
+ * two clocks.
+ */
+import { onAbort } from '@quorate/api/common';
+import type { Clock, EventLoop, WallClock } from '@quorate/io';
+import type { ClusterAndMemberIds } from '@quorate/wal';
+import { RETRY_POLICY, timeoutMessage } from '../bucket/retrying-bucket.js';
+import { BucketError } from '../common/errors.js';
+import type { Archive } from '../format/archive.js';
+
+/** In milliseconds. */
+export const OWNER_TIMES = {
+  /** Between two looks of a member at the bucket. */
+  lookMs: 5_000,
+  lookTimeoutMs: 3_000,
+  /** A member that has not looked for this long, as after a freeze, looks before it serves again. */
+  lookValidMs: 10_000,
+  /** A run that has not answered for this long counts as crashed. It must exceed `lookValidMs`. */
+  silenceMs: 15_000,
+  /** How long a start waits for requests that it can do without. */
+  startTimeoutMs: 5_000,
+} as const;
+
+const RUNS_FOLDER = 'owner/runs/';
+const RUN_NOTE_PATTERN = /^(owner\/runs\/(\d{1,16})-(\d{1,16})-[0-9a-f]{16})(?:\.(asked|stopped)(?:-(\d{1,16}))?)?$/;
+
+export interface OwnerIo {
+  /** It must retry its requests, because only then do they end with their signal. */
+  readonly archive: Archive;
+  readonly clock: Clock;
+  readonly wallClock: WallClock;
+  readonly loop: Pick<EventLoop, 'timer'>;
+}
+
+/** Adds retries that report nothing, for a caller that goes on without the bucket. */
+export function withQuietRetries(io: OwnerIo): OwnerIo {
+  const after = (forMs: number, fire: () => void): (() => void) => {
+    const timer = io.loop.timer(fire);
+    timer.start(forMs);
+    return () => timer.stop();
+  };
+  const hooks = { nowMs: () => io.clock.nowMs(), after, onDelay: () => {} };
+  return { ...io, archive: io.archive.withRetries(RETRY_POLICY, hooks) };
+}
+
+export interface RunNote extends ClusterAndMemberIds {
+  readonly name: string;
+  /** The name of the run's note of the kind `runs`, with which its other notes begin. */
+  readonly run: string;
+  /** `runs` also stays after a crash. */
+  readonly kind: 'runs' | 'asked' | 'stopped';
+  /** The last applied index of a run that has stopped. */
+  readonly index: number | undefined;
+}
+
+export function newRunName(archive: Archive, { clusterId, memberId }: ClusterAndMemberIds): string {
+  return `${RUNS_FOLDER}${clusterId}-${memberId}-${archive.newId()}`;
+}
+
+export function questionName(run: string): string {
+  return `${run}.asked`;
+}
+
+export function stoppedName(run: string, index: number): string {
+  return `${run}.stopped-${index}`;
+}
+
+/** Marks stay for good, because an old directory may return at any time. Nothing ever lists all of them. */
+function marksFolder(clusterId: number): string {
+  return `owner/replaced/${clusterId}/`;
+}
+
+export function markName(clusterId: number, successorId: number): string {
+  return `${marksFolder(clusterId)}${successorId}`;
+}
+
+export async function listNames(archive: Archive, folder: string, signal?: AbortSignal): Promise<string[]> {
+  const names: string[] = [];
+  for await (const page of archive.bucket.list(folder, '', signal)) names.push(...page.map(({ name }) => name));
+  return names;
+}
+
+export async function readRunNotes(archive: Archive, signal?: AbortSignal): Promise<RunNote[]> {
+  return (await listNames(archive, RUNS_FOLDER, signal)).flatMap((name): RunNote | [] => {
+    const [, run, clusterId, memberId, kind = 'runs', index] = RUN_NOTE_PATTERN.exec(name) ?? [];
+    if (run === undefined) return [];
+    const ids = { clusterId: Number(clusterId), memberId: Number(memberId) };
+    return { ...ids, name, run, kind: kind as RunNote['kind'], index: index === undefined ? undefined : Number(index) };
+  });
+}
+
+/** Whether a member of the cluster has stopped in order, with the entries up to `index`. */
+export async function hasStopped(
+  archive: Archive,
+  clusterId: number,
+  index: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const notes = await readRunNotes(archive, signal);
+  return notes.some((note) => note.clusterId === clusterId && (note.index ?? -1) >= index);
+}
+
+/** Returns the ids of the clusters that have replaced this one. */
+export async function readSuccessors(archive: Archive, clusterId: number, signal?: AbortSignal): Promise<number[]> {
+  const folder = marksFolder(clusterId);
+  const names = await listNames(archive, folder, signal);
+  return names.flatMap((name) => /^\d{1,16}$/.exec(name.slice(folder.length))?.map(Number) ?? []);
+}
+
+/** A bucket may forbid deletions. A note that stays costs a restore the wait for a crashed run. */
+export async function deleteNotes(archive: Archive, names: readonly string[], signal: AbortSignal): Promise<void> {
+  await Promise.allSettled(names.map((name) => archive.bucket.delete(name, signal)));
+}
+
+/** Calls `run` with a signal that aborts after `limitMs`, with `outer`, and when `run` has ended. */
+export async function within<Result>(
+  { loop }: Pick<OwnerIo, 'loop'>,
+  limitMs: number,
+  run: (signal: AbortSignal) => Promise<Result>,
+  outer?: AbortSignal,
+): Promise<Result> {
+  const limit = new AbortController();
+  const forget = onAbort(outer, () => limit.abort(outer?.reason));
+  const timer = loop.timer(() => limit.abort(new BucketError('unavailable', timeoutMessage(limitMs))));
+  timer.start(limitMs);
+  try {
+    return await run(limit.signal);
+  } finally {
+    forget();
+    timer.stop();
+    limit.abort();
+  }
+}
