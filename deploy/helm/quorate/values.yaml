@@ -66,7 +66,7 @@ auth:
   # Every call needs a user, from the first start on. The chart's backups and scaling act as root.
   # The chart needs either this value or trustedNetwork.
   enabled: false
-  # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
+  # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value becomes root's password when a pod restarts.
   rootPassword: ""
   # The secret with which members join, 16 to 256 characters. Default: generated where members need one.
   # Another value can lock out the next pod that restarts: README.md has the steps to change it.
