@@ -17,8 +17,8 @@ import {
 const ANSWER_POLL_MS = 250;
 
 export interface AskOptions {
-  /** Called if there is a run to wait for. */
-  readonly waiting?: () => void;
+  /** Called first if there is a run to wait for. */
+  readonly waiting?: () => Promise<void>;
   /** The cluster whose runs are not asked. */
   readonly ownClusterId?: number;
   readonly signal?: AbortSignal | undefined;
@@ -54,7 +54,7 @@ export class BackupClaim {
       (await readRunNotes(archive, signal)).filter(({ clusterId }) => clusterId !== ownClusterId);
     let notes = await read();
     const asked = runsIn(notes);
-    if (asked.length > 0) waiting?.();
+    if (asked.length > 0) await waiting?.();
     const questions = asked.map(questionName).filter((question) => !notes.some(({ name }) => name === question));
     await mapInParallel(questions, (name, requestSignal) => putNote(archive, name, requestSignal), signal);
 
@@ -92,8 +92,10 @@ export class BackupClaim {
       isTaken = await isFree();
       return isTaken;
     } finally {
-      const obsolete = isTaken ? this.#notes.map(({ name }) => name) : written;
-      await within(io, OWNER_TIMES.lookTimeoutMs, (signal) => deleteNotes(archive, obsolete, signal));
+      // A question stays until the next restore. Its run would otherwise notice nothing if the note's deletion failed.
+      const ended = this.#notes.filter((note) => note.kind !== 'asked' || !silent.includes(note.run));
+      const obsolete = isTaken ? ended.map(({ name }) => name) : written;
+      await within(io, OWNER_TIMES.patienceMs, (signal) => deleteNotes(archive, obsolete, signal));
     }
   }
 

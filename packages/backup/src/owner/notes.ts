@@ -17,7 +17,8 @@ import type { Archive } from '../format/archive.js';
 export const OWNER_TIMES = {
   /** Between two looks of a member at the bucket. */
   lookMs: 5_000,
-  lookTimeoutMs: 3_000,
+  /** How long a member that must look waits for one request, before it serves without the response. */
+  patienceMs: 3_000,
   /** A member that has not looked for this long, as after a freeze, looks before it serves again. */
   lookValidMs: 10_000,
   /** A run that has not answered for this long counts as crashed. It must exceed `lookValidMs`. */
@@ -45,7 +46,8 @@ export function withQuietRetries(io: OwnerIo): OwnerIo {
     return () => timer.stop();
   };
   const hooks = { nowMs: () => io.clock.nowMs(), after, onDelay: () => {} };
-  return { ...io, archive: io.archive.withRetries(RETRY_POLICY, hooks) };
+  // The listings are short, and one that hangs holds up the member's next look.
+  return { ...io, archive: io.archive.withRetries({ ...RETRY_POLICY, readTimeoutMs: 10_000 }, hooks) };
 }
 
 export interface RunNote extends ClusterAndMemberIds {

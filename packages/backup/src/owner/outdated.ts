@@ -5,7 +5,8 @@ import { containsUpload } from '../read/ownership.js';
 
 export interface LogEnd {
   readonly clusterId: number;
-  readonly timeline: string;
+  /** Undefined if the directory has never had a backup. */
+  readonly timeline: string | undefined;
   readonly index: number;
 }
 
@@ -15,12 +16,15 @@ export interface LogEnd {
  */
 export async function isOutdated(archive: Archive, own: LogEnd, signal: AbortSignal): Promise<boolean> {
   const { timeline } = own;
-  const hasEntriesAfter = (index: number): Promise<boolean> =>
-    containsUpload(archive, { timeline, index: index + 1 }, signal);
-  if (await hasEntriesAfter(own.index)) return true;
-  for (const { parent, clusterId } of await readTimelines(archive, signal)) {
-    if (parent?.timeline !== timeline || clusterId === own.clusterId) continue;
-    if (!(await hasEntriesAfter(parent.lastIndex))) return true;
+  const hasEntriesAfter = (id: string, index: number): Promise<boolean> =>
+    containsUpload(archive, { timeline: id, index: index + 1 }, signal);
+  if (timeline !== undefined && (await hasEntriesAfter(timeline, own.index))) return true;
+  for (const { id, parent, clusterId } of await readTimelines(archive, signal)) {
+    if (clusterId === own.clusterId) {
+      if (timeline === undefined && (await hasEntriesAfter(id, own.index))) return true;
+    } else if (parent !== undefined && parent.timeline === timeline) {
+      if (!(await hasEntriesAfter(timeline, parent.lastIndex))) return true;
+    }
   }
   return false;
 }

@@ -1,5 +1,4 @@
 /** The side of a running member: it answers a restore's questions, and notices if its cluster is replaced (notes.ts). */
-import { onAbort } from '@quorate/api/common';
 import type { Timer } from '@quorate/io';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { putNote } from '../format/notes.js';
@@ -15,10 +14,10 @@ import {
   within,
 } from './notes.js';
 
-/** Milliseconds after which a member checks that nobody has deleted its note. */
-const RELIST_MS = 600_000;
 /** Milliseconds that a stop waits for the bucket. After that, a restore waits as it does after a crash. */
 const STOP_TIMEOUT_MS = 1_000;
+/** Patience is counted in these steps, so that a busy or frozen process does not take the bucket for slow. */
+const PATIENCE_STEP_MS = 250;
 
 /** A moment by both clocks, because the monotonic one stops while a machine is suspended. */
 interface Instant {
@@ -26,32 +25,35 @@ interface Instant {
   readonly dateMs: number;
 }
 
-const NEVER: Instant = { nowMs: Number.NEGATIVE_INFINITY, dateMs: 0 };
-
 export class BackupOwner {
   readonly #io: OwnerIo;
   readonly #ids: ClusterAndMemberIds;
-  readonly #timer: Timer;
-  readonly #ended = new AbortController();
   readonly #usesBackup: () => boolean;
+  readonly #lookTimer: Timer;
+  readonly #patienceTimer: Timer;
+  readonly #ended = new AbortController();
   #onReplaced: (() => void) | undefined;
-  /** The name of this run's note. The bucket may have it even if the request has failed. */
+  /** This run's last note. No restore has missed it, or else the member has seen that restore's mark. */
   #run: string | undefined;
-  /** When the last finished look began. */
-  #lookedAt = NEVER;
-  /** When the last look began that has left the bucket with this run's note and without a question. */
-  #settledAt = NEVER;
-  #listedAtMs = Number.NEGATIVE_INFINITY;
-  #look: Promise<void> | undefined;
+  /** The last note that this run has begun to write. The bucket may have it even if the request has failed. */
+  #written: { readonly run: string; readonly done: Promise<unknown> } | undefined;
+  /** The member's notes that this run has yet to delete. */
+  #obsolete: readonly string[] = [];
+  /** The last moment at which this run was not asked, or at which the bucket did not work. */
+  #lookedAt: Instant = { nowMs: Number.NEGATIVE_INFINITY, dateMs: 0 };
+  #isLooking = false;
+  #patienceMs = 0;
+  readonly #waiting: (() => void)[] = [];
   #isReplaced = false;
-  #isStopped = false;
+  #isStopping = false;
 
   /** The member keeps a note only while `usesBackup` returns true. */
   constructor(io: OwnerIo, { clusterId, memberId }: ClusterAndMemberIds, usesBackup: () => boolean) {
-    this.#usesBackup = usesBackup;
     this.#io = io;
     this.#ids = { clusterId, memberId };
-    this.#timer = io.loop.timer(() => void this.look());
+    this.#usesBackup = usesBackup;
+    this.#lookTimer = io.loop.timer(() => void this.look());
+    this.#patienceTimer = io.loop.timer(() => this.#losePatience());
   }
 
   get isReplaced(): boolean {
@@ -60,105 +62,129 @@ export class BackupOwner {
 
   /** True if a restore may have taken this member for crashed. It must not serve until it has looked. */
   get mustLook(): boolean {
-    return !this.#isStopped && (this.#isReplaced || this.#isOld(this.#lookedAt));
+    const { nowMs, dateMs } = this.#now();
+    const ageMs = Math.max(nowMs - this.#lookedAt.nowMs, dateMs - this.#lookedAt.dateMs);
+    return ageMs > OWNER_TIMES.lookValidMs && !this.#isStopping;
   }
 
-  /** Looks regularly from now on. */
+  /** Calls `onReplaced` when a look finds the mark, or now if one has. */
   watch(onReplaced: () => void): void {
     this.#onReplaced = onReplaced;
-    this.#scheduleLook();
+    if (this.#isReplaced) onReplaced();
   }
 
-  /** Never rejects: a bucket that is down must not stop the store, and the uploads report it. */
-  look(timeoutMs: number = OWNER_TIMES.lookTimeoutMs): Promise<void> {
-    this.#look ??= this.#lookOnce(timeoutMs);
-    return this.#look;
+  /**
+   * Looks now, and regularly from now on. Resolves when the look has ended, or when one of its requests has taken too
+   * long. Never rejects: a bucket that is down must not stop the store, and the uploads report it.
+   */
+  look(): Promise<void> {
+    if (this.#isStopping || this.#isReplaced) return Promise.resolve();
+    if (!this.#isLooking) void this.#lookOnce();
+    return new Promise((resolve) => void this.#waiting.push(resolve));
+  }
+
+  /** Leaves the run's note in the bucket, so that a restore waits for the member's next run as after a crash. */
+  pause(): void {
+    this.#isStopping = true;
+    this.#ended.abort();
+    this.#lookTimer.stop();
   }
 
   /** Call it once the member serves no more. `index` is its last applied index, if it has made its last upload. */
   async stop(index?: number): Promise<void> {
-    if (this.#isStopped) return;
-    this.#isStopped = true;
-    this.#timer.stop();
+    if (this.#isStopping) return;
+    this.#isStopping = true;
     const { archive } = this.#io;
-    const run = this.#run;
-    if (run === undefined) return this.#ended.abort();
+    const written = this.#written;
+    if (written === undefined) return this.pause();
 
     await within(this.#io, STOP_TIMEOUT_MS, async (signal) => {
-      onAbort(signal, () => this.#ended.abort());
       // A note that is on its way would otherwise arrive after its deletion.
-      await this.#look;
+      await new Promise((resolve) => {
+        signal.addEventListener('abort', resolve);
+        void written.done.then(resolve, resolve);
+      });
+      this.pause();
       await Promise.allSettled([
-        index !== undefined && !this.#isReplaced && putNote(archive, stoppedName(run, index), signal),
-        deleteNotes(archive, [run], signal),
+        index !== undefined && !this.#isReplaced && putNote(archive, stoppedName(written.run, index), signal),
+        deleteNotes(archive, [written.run, ...this.#obsolete], signal),
       ]);
     });
   }
 
-  async #lookOnce(timeoutMs: number): Promise<void> {
-    const { clock, wallClock } = this.#io;
-    const begunAt = { nowMs: clock.nowMs(), dateMs: wallClock.dateMs() };
-    const settle = async (signal: AbortSignal): Promise<boolean> =>
-      (await this.#isUnasked(signal)) || (await this.#answer(signal));
-    const isSettled = await within(this.#io, timeoutMs, settle, this.#ended.signal).catch(() => false);
+  #now(): Instant {
+    return { nowMs: this.#io.clock.nowMs(), dateMs: this.#io.wallClock.dateMs() };
+  }
 
-    this.#settledAt = isSettled ? begunAt : NEVER;
-    this.#lookedAt = begunAt;
-    this.#look = undefined;
+  /** Lets the member serve. The look goes on, because a slow bucket may still show a question or a mark. */
+  #losePatience(): void {
+    this.#patienceTimer.start(PATIENCE_STEP_MS);
+    this.#patienceMs -= PATIENCE_STEP_MS;
+    if (this.#patienceMs <= 0) this.#looked(this.#now());
+  }
+
+  #looked(at: Instant): void {
+    if (at.nowMs > this.#lookedAt.nowMs) this.#lookedAt = at;
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
+  #request<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    this.#patienceMs = OWNER_TIMES.patienceMs;
+    return send(this.#ended.signal);
+  }
+
+  async #lookOnce(): Promise<void> {
+    const begunAt = this.#now();
+    this.#isLooking = true;
+    this.#patienceTimer.start(PATIENCE_STEP_MS);
+    const lookedAt = await this.#isUnasked()
+      .then((isUnasked) => (isUnasked ? begunAt : this.#answer()))
+      .catch(() => this.#now());
+    this.#patienceTimer.stop();
+    this.#isLooking = false;
+
     if (this.#isReplaced) this.#onReplaced?.();
-    else this.#scheduleLook();
+    this.#looked(lookedAt);
+    if (this.#isReplaced || this.#isStopping) return;
+    this.#lookTimer.start(Math.max(0, begunAt.nowMs + OWNER_TIMES.lookMs - this.#now().nowMs));
   }
 
-  #scheduleLook(): void {
-    if (this.#isStopped || this.#onReplaced === undefined) return;
-    this.#timer.start(Math.max(0, this.#lookedAt.nowMs + OWNER_TIMES.lookMs - this.#io.clock.nowMs()));
-  }
-
-  #isOld({ nowMs, dateMs }: Instant): boolean {
-    const { clock, wallClock } = this.#io;
-    return clock.nowMs() - nowMs > OWNER_TIMES.lookValidMs || wallClock.dateMs() - dateMs > OWNER_TIMES.lookValidMs;
-  }
-
-  /** The usual look: one HEAD request, which costs a twelfth of a listing. */
-  async #isUnasked(signal: AbortSignal): Promise<boolean> {
-    const { archive, clock } = this.#io;
+  /** The usual look. A restore leaves its question for as long as the note exists. */
+  async #isUnasked(): Promise<boolean> {
+    const { bucket } = this.#io.archive;
     const run = this.#run;
     if (run === undefined || !this.#usesBackup()) return false;
-    if (this.#isOld(this.#settledAt) || clock.nowMs() - this.#listedAtMs > RELIST_MS) return false;
-    // During a pause, a restore may have asked, waited, and deleted its question.
-    return !(await archive.bucket.has(questionName(run), signal)) && !this.#isOld(this.#settledAt);
+    const [hasNote, isAsked] = await this.#request((signal) =>
+      Promise.all([bucket.has(run, signal), bucket.has(questionName(run), signal)]),
+    );
+    return hasNote && !isAsked;
   }
 
-  /** Gives this run a note that has not been asked, and returns whether it has one. */
-  async #answer(signal: AbortSignal): Promise<boolean> {
-    const { archive, clock } = this.#io;
+  /** Gives this run a new note. Returns a moment at which that had not been asked. */
+  async #answer(): Promise<Instant> {
+    const { archive } = this.#io;
     const { clusterId, memberId } = this.#ids;
-    const checkMarks = async (): Promise<void> => {
-      this.#isReplaced ||= (await readSuccessors(archive, clusterId, signal)).length > 0;
+    const checkMarks = async (signal: AbortSignal): Promise<void> => {
+      if ((await readSuccessors(archive, clusterId, signal)).length > 0) this.#isReplaced = true;
     };
-    // The marks come last, because a restore deletes the notes only after it has written them.
-    const notes = (await readRunNotes(archive, signal)).filter(
-      (note) => note.clusterId === clusterId && note.memberId === memberId,
-    );
-    await checkMarks();
-    this.#listedAtMs = clock.nowMs();
-    if (this.#isReplaced || this.#isStopped) return false;
+    const [notes] = await this.#request((signal) => Promise.all([readRunNotes(archive, signal), checkMarks(signal)]));
+    const answeredAt = this.#now();
+    if (this.#isReplaced || this.#isStopping) return answeredAt;
 
-    const former = this.#run;
-    const own = notes.filter(({ run }) => run === former).map(({ name }) => name);
-    if (!this.#usesBackup()) {
-      await deleteNotes(archive, own, signal);
-      this.#run = undefined;
-      return false;
-    }
-    if (own.length === 1 && own[0] === former) return true;
-
-    this.#run = newRunName(archive, this.#ids);
-    await putNote(archive, this.#run, signal);
-    await checkMarks();
     // These are the note that was asked, its question, and whatever the member's earlier runs have left.
-    const obsolete = notes.map(({ name }) => name);
-    await deleteNotes(archive, obsolete, signal);
-    return true;
+    const obsolete = notes.filter((note) => note.clusterId === clusterId && note.memberId === memberId);
+    this.#obsolete = obsolete.map(({ name }) => name);
+    this.#run = undefined;
+    if (this.#usesBackup()) {
+      const run = newRunName(archive, this.#ids);
+      this.#written = { run, done: this.#request((signal) => putNote(archive, run, signal)) };
+      await this.#written.done;
+      await this.#request(checkMarks);
+      this.#run = run;
+    } else this.#written = undefined;
+
+    await this.#request((signal) => deleteNotes(archive, this.#obsolete, signal));
+    this.#obsolete = [];
+    return answeredAt;
   }
 }

@@ -51,6 +51,8 @@ export interface Timeline {
   readonly problems: readonly ArchiveError[];
 }
 
+type ListedTimeline = Omit<Timeline, 'children' | 'successors'>;
+
 export interface Catalog {
   readonly url: string;
   /** The timelines, oldest first. */
@@ -125,7 +127,7 @@ async function listTimeline(
   id: string,
   signal?: AbortSignal,
   recent?: RecentFilesFilter,
-): Promise<Omit<Timeline, 'children'>> {
+): Promise<ListedTimeline> {
   const problems: ArchiveError[] = [];
   const recordProblem = (error: unknown): undefined => void problems.push(toFileError(error));
   const own = await archive.readTimeline(id, signal).catch(recordProblem);
@@ -163,7 +165,6 @@ async function listTimeline(
   return {
     id,
     record,
-    successors: record === undefined ? [] : await readSuccessors(archive, record.clusterId, signal),
     fulls: fulls.map((full) => ({ ...full, mayBeOfCopy: isUsable(full) && mayBeFromClone(full, runs, fulls) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
@@ -182,7 +183,7 @@ async function listTimeline(
 
 /** Lists one timeline with all of its log, as if the prefix held no other. */
 export async function listSingleTimeline(archive: Archive, id: string, signal?: AbortSignal): Promise<Timeline> {
-  return { ...(await listTimeline(archive, id, signal)), children: [] };
+  return { ...(await listTimeline(archive, id, signal)), children: [], successors: [] };
 }
 
 export async function readCatalog(
@@ -199,13 +200,17 @@ export async function readCatalog(
       : [recent.timeline];
 
   // A host that replaces containers leaves a timeline for each deployment.
-  const list = (id: string, requestSignal: AbortSignal): Promise<Omit<Timeline, 'children'>> =>
+  const list = (id: string, requestSignal: AbortSignal): Promise<ListedTimeline> =>
     listTimeline(archive, id, requestSignal, recent);
   const listed = await mapInParallel([...ids], list, signal);
   listed.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
 
-  const timelines = listed.map((timeline) => ({
+  const successorsOf = async ({ record }: ListedTimeline, requestSignal: AbortSignal): Promise<number[]> =>
+    record === undefined || listed.length === 1 ? [] : await readSuccessors(archive, record.clusterId, requestSignal);
+  const successors = await mapInParallel(listed, successorsOf, signal);
+  const timelines = listed.map((timeline, at) => ({
     ...timeline,
+    successors: successors[at] ?? [],
     children: listed.filter(({ record }) => record?.parent?.timeline === timeline.id).map(({ id }) => id),
   }));
   const highestRevision = Math.max(0, ...timelines.map((timeline) => timeline.highestRevision));

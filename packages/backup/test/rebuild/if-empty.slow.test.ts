@@ -10,6 +10,7 @@ import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { Link } from '@quorate/testkit/servers/link';
 import { REVISION_GAP } from '../../src/common/options.js';
+import { BackupOwner } from '../../src/owner/owner.js';
 import { CLUSTER_ID, put } from './history.js';
 import { Site, saved } from './site.js';
 
@@ -125,6 +126,9 @@ it('a member postpones its restore while the cluster that wrote the backup is st
   const site = new Site(t);
   const [port] = await freePorts(1);
   const advertise = await droppingProxy(t, port as number);
+  // A member of a release that writes no notes shows only at its peer port.
+  const look = t.mock.method(BackupOwner.prototype, 'look', () => Promise.resolve());
+  t.mock.getter(BackupOwner.prototype, 'mustLook', () => false);
   const old = await site.open('old', { peer: { listen: `127.0.0.1:${port}`, advertise } });
   const upload = async (value: string): Promise<void> => {
     await old.kv.put('saved', value);
@@ -135,8 +139,8 @@ it('a member postpones its restore while the cluster that wrote the backup is st
     }, 'the upload');
   };
   await upload('yes');
-  // A member of a release that writes no notes shows only at its peer port.
   rmSync(path.join(site.bucket, 'owner'), { recursive: true });
+  look.mock.restore();
   const opening = site.open('new');
   await site.saw(new RegExp(`new waiting-to-restore member .* still runs at ${advertise}`));
   await upload('at the last moment');

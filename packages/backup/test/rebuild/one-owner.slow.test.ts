@@ -164,3 +164,43 @@ it('a listed member returns from a lost disk to a cluster that was restored', as
   assert.equal(await (await start('a')).kv.increment('invoices'), 7);
   assert.deepEqual(site.restorers, ['a']);
 });
+
+it('a directory from before the backup began is outdated, and its start leaves the running store its note', async (t) => {
+  const site = new Site(t);
+  await (await site.open('a', { backup: undefined, restore: undefined })).close();
+  const early = copy(site, 'a', 'early', true);
+  await sell(await site.open('a'), 25);
+  const runs = runsOf(site);
+  await assert.rejects(site.open('early', early), OUTDATED);
+  assert.deepEqual(runsOf(site), runs);
+});
+
+it('a store writes its note again if somebody has deleted it', async (t) => {
+  const site = new Site(t);
+  await sell(await site.open('a'), 1);
+  rmSync(path.join(site.bucket, 'owner'), { recursive: true });
+  await waitUntil(() => runsOf(site).length === 1, 'the note is back');
+});
+
+it('a store that leaves its directory to another process does not hand its backup over', async (t) => {
+  const site = new Site(t);
+  const callbacks = { hasSuccessor: () => true } as object;
+  const host = await sell(await site.open('a', callbacks), 1);
+  const runs = runsOf(site);
+  await host.close(CLOSE);
+  assert.deepEqual(runsOf(site), runs);
+  await (await site.open('a')).close(CLOSE);
+  assert.deepEqual(runsOf(site), []);
+});
+
+it('a start with the wrong key fails while the old store still serves', async (t) => {
+  const site = new Site(t);
+  const withKey = (digit: string) => {
+    const keyFile = path.join(site.root, `key-${digit}`);
+    writeFileSync(keyFile, digit.repeat(64));
+    return { backup: { url: site.url, keyFile } };
+  };
+  const old = await sell(await site.open('old', withKey('1')), 1);
+  await assert.rejects(site.open('new', withKey('2')), /cannot be restored: .* is encrypted with the key/);
+  assert.equal(await old.kv.increment('invoices'), 2);
+});

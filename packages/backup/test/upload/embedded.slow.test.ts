@@ -1,7 +1,7 @@
 /** Tests the option `backup` of real members, with a directory as the bucket. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -69,12 +69,17 @@ test('close() takes an overdue full backup', async (t) => {
   assert.equal(await keysIn(backup), 'ab');
 });
 
-test('a member started from an outdated copy of a data directory uploads to a new timeline', async (t) => {
+test('an outdated copy of a data directory that has started without its bucket uploads to a new timeline', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'original'), backup, 'a');
   cpSync(join(root, 'original'), join(root, 'copy'), { recursive: true });
   const original = await write(join(root, 'original'), backup, 'b');
-  const copy = await write(join(root, 'copy'), backup, 'c');
+  rmSync(join(root, 'copy', 'last-start'));
+  renameSync(join(root, 'bucket'), join(root, 'unmounted'));
+  const copy = await open({ dir: join(root, 'copy'), backup, trace: QUIET });
+  renameSync(join(root, 'unmounted'), join(root, 'bucket'));
+  await copy.kv.put('c', 'value');
+  await copy.close(CLOSE);
   await assert.rejects(keysIn(backup), { kind: 'ambiguous' });
   assert.equal(await keysIn(backup, copy.cluster.status().backup?.timeline), 'ac');
   assert.equal(await keysIn(backup, original.cluster.status().backup?.timeline), 'ab');

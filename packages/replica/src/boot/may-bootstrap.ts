@@ -97,6 +97,7 @@ export function mayBootstrap(plan: BootstrapPlan, wasMember: boolean): Bootstrap
   if (plan.kind === 'alone') return decideAlone(plan.needs, plan);
   if (plan.kind === 'together') return decideTogether(plan.size, plan.self, plan);
   const verdict = decideBootstrap(plan, plan.views, plan.isLastCall);
+  if (verdict.kind === 'wait' && plan.needsAll === true && plan.isRefused === true) return wait(WAITING_FOR_REFUSING);
   if (verdict.kind !== 'go') return verdict;
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
 }

@@ -7,25 +7,36 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { hashPassword, verifyPassword } from '@quorate/io/passwords';
 import type { Member } from '@quorate/member';
-import { changeRootPassword } from '@quorate/member/starting';
+import { changeRootPassword, isRootPassword } from '@quorate/member/starting';
+
+export interface RootSetting {
+  readonly dir: string;
+  readonly password: string;
+  /** True if this start has enabled authentication, with that password. */
+  readonly isNew: boolean;
+}
 
 /** Holds the hash of the last start's setting. */
 const SETTING_FILE = 'root-setting';
 
-/** `beforeChange` may throw to refuse the new value. Returns whether the setting has changed. */
+/**
+ * `beforeChange` may throw to refuse the new value. `differs` means that the directory has no record, and that root has
+ * another password. Either of the two may be the newer one.
+ */
 export async function followRootPassword(
   member: Member,
-  { dir, password }: { readonly dir: string; readonly password: string },
+  { dir, password, isNew }: RootSetting,
   beforeChange: () => void,
-): Promise<boolean> {
+): Promise<'same' | 'changed' | 'differs'> {
   const file = path.join(dir, SETTING_FILE);
   const hasRecord = existsSync(file);
   if (hasRecord) {
-    if (await verifyPassword(password, await readFile(file, 'utf8'))) return false;
+    if (await verifyPassword(password, await readFile(file, 'utf8'))) return 'same';
     beforeChange();
     await changeRootPassword(member, password);
   }
   await writeFile(`${file}.tmp`, await hashPassword(password), { mode: 0o600, flush: true });
   await rename(`${file}.tmp`, file);
-  return hasRecord;
+  if (hasRecord) return 'changed';
+  return isNew || (await isRootPassword(member, password)) ? 'same' : 'differs';
 }

@@ -265,6 +265,7 @@ test('registering a follower is idempotent, and the JSON response contains the n
     peerAddress: 'localhost:21002',
     clientAddress: 'localhost:8889',
     instance: 'i',
+    promoteWhenCaughtUp: true,
   });
   const taken = '{"follower_id":"node2","follower_addr":"localhost:1"}';
   const refused = await call(api, 'POST', '/register-follower', taken, { accept: 'application/json' });

@@ -29,7 +29,7 @@ async function start(t: TestContext, flags: Partial<Record<SettingKey, string>>,
 
 test("a new member can join only with the cluster's join token", async (t) => {
   const leader = new FakeMember();
-  const joins = t.mock.method(leader.cluster, 'join');
+  const joins = t.mock.method(leader.cluster, 'add');
   const address = await start(t, { raftLeader: 'true', joinToken: TOKEN }, leader);
   const joining = { raftLeader: 'false', raftJoinAddresses: address };
   for (const flags of [joining, { ...joining, joinToken: `${TOKEN}x` }]) {

@@ -5,7 +5,7 @@
  *
  * - `one owner`: while the bucket works, an instance serves only if none has begun to serve since it did.
  * - `no loss`: while the bucket works, an instance that follows a clean stop goes on with the next number.
- * - `no stall`: however the bucket fails, a running instance waits for it no longer than one look may take.
+ * - `no stall`: however the bucket fails, a running instance waits for it only for the requests of a look.
  * - `liveness`: once the faults have ended, exactly one instance serves.
  */
 import { Archive, BackupClaim, BackupOwner, OWNER_TIMES, type OwnerIo, withQuietRetries } from '@quorate/backup';
@@ -25,8 +25,8 @@ const STEP_MS = 250;
 const STORM_MS = 180_000;
 const SETTLE_MS = 120_000;
 const INSTANCES_MAX = 3;
-/** A look that a freeze has interrupted may end with its timeout before the next begins. */
-const STALL_MS_MAX = 2 * OWNER_TIMES.lookTimeoutMs + 2 * STEP_MS;
+/** A look has up to five requests in a row, and a freeze may make it too old to count. */
+const STALL_MS_MAX = 6 * OWNER_TIMES.patienceMs;
 const ACTIONS = ['start', 'start', 'start two', 'stop', 'stop', 'kill', 'restart', 'freeze'] as const;
 
 export interface HandoverResult extends Pick<RunResult, 'failure' | 'lines'> {
@@ -253,7 +253,7 @@ class Instance {
       this.#owner = undefined;
       void owner.stop().then(() => this.end('was replaced'));
     };
-    await owner.look(OWNER_TIMES.startTimeoutMs);
+    await owner.look();
     if (owner.isReplaced) return onReplaced();
     owner.watch(onReplaced);
     this.#clusterId = identity.clusterId;

@@ -50,6 +50,13 @@ it("a changed QUORATE_ROOT_PASSWORD is root's password once the member is ready"
     assert.equal((await put(password)).code, 0);
   }
   assert.match((await put('the leaked password')).err, /authentication failed/);
+
+  // Without the record, as after a restore, the setting may be the older of the two.
+  await member.kill('SIGTERM');
+  rmSync(path.join(member.dataDirectory, 'root-setting'));
+  member.start('--root-password', 'the leaked password');
+  await member.waitLog(/QUORATE_ROOT_PASSWORD is not root's password/);
+  assert.equal((await put('a fresh password')).code, 0);
 });
 
 it('a restart does not reset a changed root password to its initial value', async (t) => {

@@ -222,7 +222,7 @@ export interface OpenOptions extends OptionalTuning {
    * entry in this member's log counts as committed. Has no effect if the data directory is empty.
    */
   readonly forceNewCluster?: boolean | undefined;
-  /** Cancels open() while it is waiting for other members. */
+  /** Cancels open() while it is waiting for other members, or for the backup. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Callback that finds a cluster when the data directory is empty. Without the callback, the member creates a new

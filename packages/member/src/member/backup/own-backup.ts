@@ -39,10 +39,24 @@ export interface OwnOptions {
 export async function ownBackup(archive: Archive, booted: BootResult, options: OwnOptions): Promise<BackupOwner> {
   const { url, usesBackup } = options;
   const io = withQuietRetries(systemOwnerIo(archive));
+  const { signal } = options;
+  const { silenceMs, startTimeoutMs } = OWNER_TIMES;
+  const attempt = <Result>(limitMs: number, run: (signal: AbortSignal) => Promise<Result>) =>
+    within(io, limitMs, run, signal).catch(() => void signal?.throwIfAborted());
+
+  // A start that is refused must leave the notes alone, because they may be those of the running original.
   const end = loneLogEnd(booted);
-  const check = (signal: AbortSignal): Promise<boolean> =>
-    end === undefined ? Promise.resolve(false) : isOutdated(io.archive, end, signal);
-  if (await hasRival(io, booted, options.signal)) {
+  if (end !== undefined && (await attempt(startTimeoutMs, (limit) => isOutdated(io.archive, end, limit)))) {
+    throw new StartRefused(outdatedFailure(url));
+  }
+
+  // A directory that a command has restored marks no cluster as replaced, because it may be a copy for staging.
+  const isAnswered = async (limit: AbortSignal): Promise<boolean> => {
+    // Most of the time limit is for a crashed member's silence, which a bucket that hangs must not use up.
+    await within(io, startTimeoutMs, (first) => timelineIdsFromRecords(io.archive, first), limit);
+    return (await BackupClaim.ask(io, { ownClusterId: booted.identity.clusterId, signal: limit })) === undefined;
+  };
+  if (beginsChildTimeline(booted) && (await attempt(silenceMs + startTimeoutMs, isAnswered))) {
     throw new StartRefused(
       `another store still uses the backup at ${url}: stop it, and start this member again. ` +
         "For a copy for staging, set QUORATE_BACKUP_URL=none (in open(), backup: 'none')",
@@ -50,12 +64,8 @@ export async function ownBackup(archive: Archive, booted: BootResult, options: O
   }
 
   const owner = new BackupOwner(io, booted.identity, usesBackup);
-  const { startTimeoutMs } = OWNER_TIMES;
-  const [isBehind] = await Promise.all([
-    within(io, startTimeoutMs, check).catch(() => false),
-    owner.look(startTimeoutMs),
-  ]);
-  if (!isBehind && !owner.isReplaced) return owner;
+  await owner.look();
+  if (!owner.isReplaced) return owner;
   await owner.stop();
   throw new StartRefused(outdatedFailure(url));
 }
@@ -65,33 +75,19 @@ function loneLogEnd({ identity: { clusterId, memberId }, recovered }: BootResult
   const { memberList, appliedIndex } = recovered.state;
   const { entries } = recovered.initial;
   const timeline = memberList.timeline?.id;
+  // A restore or a force has left the old timeline on purpose.
+  const isNewCluster = timeline === undefined && memberList.branchAt(0) !== undefined;
   const index = entries.at(-1)?.index ?? appliedIndex;
   const unapplied = Array.from({ length: index - appliedIndex }, (_, back) => entries.at(-1 - back));
   const isAlone =
-    memberList.list().every(({ id }) => id === memberId) && unapplied.every((entry) => entry?.type === 'normal');
-  return isAlone && timeline !== undefined ? { clusterId, timeline, index } : undefined;
+    memberList.list().length === 1 &&
+    memberList.get(memberId) !== undefined &&
+    unapplied.every((entry) => entry?.type === 'normal');
+  return isAlone && !isNewCluster ? { clusterId, timeline, index } : undefined;
 }
 
-/**
- * A directory that a command has restored is about to begin a timeline, which would become the current one. So it asks
- * whether another cluster runs. It marks none as replaced, because it may be a copy for staging.
- */
-async function hasRival(
-  io: OwnerIo,
-  { identity, recovered, isRestored }: BootResult,
-  stop?: AbortSignal,
-): Promise<boolean> {
+/** Whether a command has restored or forced the directory, whose timeline is then about to become the current one. */
+function beginsChildTimeline({ recovered, isRestored }: BootResult): boolean {
   const { memberList } = recovered.state;
-  if (isRestored || memberList.timeline !== undefined || memberList.branchAt(0) === undefined) return false;
-  const { silenceMs, startTimeoutMs } = OWNER_TIMES;
-  // Most of the time limit is for a crashed member's silence, which a bucket that hangs must not use up.
-  const isReachable = (signal: AbortSignal): Promise<unknown> => timelineIdsFromRecords(io.archive, signal);
-  const ask = async (signal: AbortSignal): Promise<boolean> => {
-    await within(io, startTimeoutMs, isReachable, signal);
-    return (await BackupClaim.ask(io, { ownClusterId: identity.clusterId, signal })) === undefined;
-  };
-  return await within(io, silenceMs + startTimeoutMs, ask, stop).catch(() => {
-    stop?.throwIfAborted();
-    return false;
-  });
+  return !isRestored && memberList.timeline === undefined && memberList.branchAt(0) !== undefined;
 }

@@ -105,7 +105,7 @@ describe('a member with damaged files', () => {
     const { cluster } = members.at(0);
     const peerAddress = `127.0.0.1:${port}`;
     const request = { name: 'node3', peerAddress: `127.0.0.1:${wrongPort}`, instance: '' };
-    const joined = await cluster.join(request);
+    const joined = await cluster.add({ ...request, promoteWhenCaughtUp: true });
     const peer = { listen: peerAddress, token: TOKEN };
     const join = () => Promise.resolve({ ...joined, members: [] });
     await members.open(3, { cluster: undefined as never, peer, join, requestTimeoutMs: 50 });
@@ -168,7 +168,12 @@ describe('a member with damaged files', () => {
     const members = await Members.start(t, 3);
     const { cluster } = members.at(0);
     const [port] = await freePorts(1);
-    const other = await cluster.join({ name: 'other', peerAddress: `127.0.0.1:${port}`, instance: 'abcdef01' });
+    const other = await cluster.add({
+      name: 'other',
+      peerAddress: `127.0.0.1:${port}`,
+      instance: 'abcdef01',
+      promoteWhenCaughtUp: true,
+    });
     const formerId = await damage(members, 2);
     const opening = members.open(2);
     await members.traced(/^2 repair-waits members are repaired one at a time, and other has not caught up/);

@@ -91,10 +91,10 @@ export class Members {
   }
 }
 
-/** The contents of every file below a folder, by its path. It leaves out the guard against etcd, which is no data. */
+/** The contents of every file below a folder, by its path. It leaves out the guards, which are no data. */
 export function contentsOf(dir: string): Map<string, string> {
   const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter(
-    (entry) => entry.isFile() && entry.name !== 'member',
+    (entry) => entry.isFile() && !['member', 'last-start'].includes(entry.name),
   );
   const paths = files.map(({ parentPath, name }) => path.join(parentPath, name));
   return new Map(paths.map((file) => [path.relative(dir, file), readFileSync(file, 'latin1')]));
