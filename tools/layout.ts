@@ -35,7 +35,7 @@ const ORDER: Readonly<Record<string, string>> = {
   wal: 'format .',
   transport: 'wire tcp virtual',
   replica: 'common members state requests timing versions time admission compaction snapshots checks boot .',
-  backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
+  backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload owner .',
   member:
     'member/interface member/arguments member/start member/backup member/repair member member/reopening embedded .',
   adapters: 'waiting-calls.ts key-order.ts key-reader.ts prefixed-store.ts bounded-store.ts socket.io .',

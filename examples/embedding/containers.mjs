@@ -18,15 +18,20 @@ const opening = open({
   signal: stopping.signal,
 });
 
-const server = createServer(async (request, response) => {
-  if (request.url === '/health') return void response.end('ok');
-  try {
-    const store = await opening; // a request waits here during a handover
-    response.end(`invoice ${await store.kv.increment('invoices')}`);
-  } catch (error) {
-    console.error(error);
-    response.writeHead(503).end();
-  }
+async function sell() {
+  const store = await opening; // a request waits here during a handover
+  return `invoice ${await store.kv.increment('invoices')}`;
+}
+
+const server = createServer((request, response) => {
+  const body = request.url === '/health' ? Promise.resolve('ok') : sell();
+  body.then(
+    (text) => response.end(text),
+    (error) => {
+      console.error(error);
+      response.writeHead(503).end();
+    },
+  );
 }).listen(Number(PORT), HOST);
 
 // The store stops by itself if another instance has replaced it, as after a freeze.
@@ -39,10 +44,9 @@ void opening
     process.exit(1);
   });
 
-async function closeAndExit() {
-  const store = await opening.catch(() => undefined);
-  await store?.close(); // uploads the last writes, and hands the store over
-  process.exit();
+function closeAndExit() {
+  // close() uploads the last writes, and hands the store over.
+  void opening.then((store) => store.close()).finally(() => process.exit());
 }
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => {

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { markName, questionName, readRunNotes, withQuietRetries } from '../src/owner/notes.js';
+import { markName, questionName, readRunNotes } from '../src/format/owner-notes.js';
 import { BackupOwner } from '../src/owner/owner.js';
+import { withQuietRetries } from '../src/owner/times.js';
 import { inMemory } from './history.js';
 
 const IDS = { clusterId: 1, memberId: 2 };

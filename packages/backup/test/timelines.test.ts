@@ -10,8 +10,8 @@ import {
   recordLogEnd,
   recordUnprovenOrigin,
 } from '../src/format/notes.js';
+import { markName } from '../src/format/owner-notes.js';
 import type { TimelineRecord } from '../src/format/records.js';
-import { markName } from '../src/owner/notes.js';
 import { readCatalog, readTimelines } from '../src/read/catalog.js';
 import { listFullBackups } from '../src/read/full-backups.js';
 import { chooseTimeline, inheritedSuspectBackups, otherTimelines } from '../src/read/lineage.js';

@@ -18,9 +18,12 @@ test('a backup has one owner, whatever the host does to its instances', async ()
 });
 
 test('the runs notice an instance that serves after a freeze without a look at the bucket', async () => {
-  const plantBug = (owner: object): void => void Object.defineProperty(owner, 'mustLook', { value: false });
   for (const seed of SEEDS) {
-    const { failure } = await runHandovers(seed, 0, plantBug);
+    const { failure } = await runHandovers(
+      seed,
+      0,
+      (owner) => void Object.defineProperty(owner, 'mustLook', { value: false }),
+    );
     if (failure !== undefined) return assert.match(failure.message, /serves after its successor/);
   }
   assert.fail('no run has failed');

@@ -1,18 +1,9 @@
-/** The side of a new cluster: it asks the runs that have a note in the bucket, and then takes the backup (notes.ts). */
+/** The side of a new cluster: it asks the runs that have a note in the bucket, and then takes the backup. */
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { mapInParallel } from '../common/prefetch.js';
 import { putNote } from '../format/notes.js';
-import {
-  deleteNotes,
-  markName,
-  newRunName,
-  OWNER_TIMES,
-  type OwnerIo,
-  questionName,
-  type RunNote,
-  readRunNotes,
-  within,
-} from './notes.js';
+import { deleteNotes, markName, newRunName, questionName, type RunNote, readRunNotes } from '../format/owner-notes.js';
+import { OWNER_TIMES, type OwnerIo, within } from './times.js';
 
 const ANSWER_POLL_MS = 250;
 

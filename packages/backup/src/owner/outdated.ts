@@ -3,7 +3,7 @@ import type { Archive } from '../format/archive.js';
 import { readTimelines } from '../read/catalog.js';
 import { containsUpload } from '../read/ownership.js';
 
-export interface LogEnd {
+export interface OwnLogEnd {
   readonly clusterId: number;
   /** Undefined if the directory has never had a backup. */
   readonly timeline: string | undefined;
@@ -14,7 +14,7 @@ export interface LogEnd {
  * Whether the timeline has later entries, or has ended where a restored cluster began. A timeline that has grown since
  * such a restore belongs to a store that has run beside a copy.
  */
-export async function isOutdated(archive: Archive, own: LogEnd, signal: AbortSignal): Promise<boolean> {
+export async function isOutdated(archive: Archive, own: OwnLogEnd, signal: AbortSignal): Promise<boolean> {
   const { timeline } = own;
   const hasEntriesAfter = (id: string, index: number): Promise<boolean> =>
     containsUpload(archive, { timeline: id, index: index + 1 }, signal);

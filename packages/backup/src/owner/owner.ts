@@ -1,18 +1,16 @@
-/** The side of a running member: it answers a restore's questions, and notices if its cluster is replaced (notes.ts). */
+/** The side of a running member: it answers a restore's questions, and notices if its cluster is replaced. */
 import type { Timer } from '@quorate/io';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { putNote } from '../format/notes.js';
 import {
   deleteNotes,
   newRunName,
-  OWNER_TIMES,
-  type OwnerIo,
   questionName,
   readRunNotes,
   readSuccessors,
   stoppedName,
-  within,
-} from './notes.js';
+} from '../format/owner-notes.js';
+import { OWNER_TIMES, type OwnerIo, within } from './times.js';
 
 /** Milliseconds that a stop waits for the bucket. After that, a restore waits as it does after a crash. */
 const STOP_TIMEOUT_MS = 1_000;

@@ -23,10 +23,11 @@ async function sell(store: MemberStore, count: number): Promise<MemberStore> {
   return store;
 }
 
+const isLasting = (file: string): boolean => !/^lock-|\.tmp$/.test(path.basename(file));
+
 /** Copies a data directory as an archive would. With `isDeclared`, the copy may start. */
 function copy(site: Site, from: string, to: string, isDeclared: boolean): { name: string } {
-  const filter = (file: string): boolean => !/^lock-|\.tmp$/.test(path.basename(file));
-  cpSync(path.join(site.root, from), path.join(site.root, to), { recursive: true, filter });
+  cpSync(path.join(site.root, from), path.join(site.root, to), { recursive: true, filter: isLasting });
   if (isDeclared) rmSync(path.join(site.root, to, 'last-start'));
   return { name: from };
 }

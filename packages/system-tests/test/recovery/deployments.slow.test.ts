@@ -90,8 +90,8 @@ class Instance {
     while (child.exitCode === null && child.signalCode === null) {
       const sentAtMs = performance.now();
       const number = /^invoice (\d+)$/.exec(await this.#get('/'))?.[1];
-      if (number !== undefined)
-        this.invoices.push({ number: Number(number), sentAtMs, receivedAtMs: performance.now() });
+      const receivedAtMs = performance.now();
+      if (number !== undefined) this.invoices.push({ number: Number(number), sentAtMs, receivedAtMs });
       await sleep(CLIENT_PAUSE_MS);
     }
   }

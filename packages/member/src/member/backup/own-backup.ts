@@ -4,9 +4,9 @@ import {
   BackupClaim,
   BackupOwner,
   isOutdated,
-  type LogEnd,
   OWNER_TIMES,
   type OwnerIo,
+  type OwnLogEnd,
   timelineIdsFromRecords,
   within,
   withQuietRetries,
@@ -41,8 +41,11 @@ export async function ownBackup(archive: Archive, booted: BootResult, options: O
   const io = withQuietRetries(systemOwnerIo(archive));
   const { signal } = options;
   const { silenceMs, startTimeoutMs } = OWNER_TIMES;
-  const attempt = <Result>(limitMs: number, run: (signal: AbortSignal) => Promise<Result>) =>
-    within(io, limitMs, run, signal).catch(() => void signal?.throwIfAborted());
+  const attempt = (limitMs: number, check: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> =>
+    within(io, limitMs, check, signal).catch(() => {
+      signal?.throwIfAborted();
+      return false;
+    });
 
   // A start that is refused must leave the notes alone, because they may be those of the running original.
   const end = loneLogEnd(booted);
@@ -71,7 +74,7 @@ export async function ownBackup(archive: Archive, booted: BootResult, options: O
 }
 
 /** Returns undefined unless the member is the only one. In a larger cluster, the others bring it up to date. */
-function loneLogEnd({ identity: { clusterId, memberId }, recovered }: BootResult): LogEnd | undefined {
+function loneLogEnd({ identity: { clusterId, memberId }, recovered }: BootResult): OwnLogEnd | undefined {
   const { memberList, appliedIndex } = recovered.state;
   const { entries } = recovered.initial;
   const timeline = memberList.timeline?.id;

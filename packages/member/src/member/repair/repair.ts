@@ -2,7 +2,7 @@
  * Repairs a member that differs from the majority, or whose files are damaged, before it boots:
  *
  *   1. record the request, with a new instance id       repair.json
- *   2. the other members replace its id by a learner     new-id.ts
+ *   2. the other members replace its id by a learner     start/new-id.ts
  *   3. record the new id                                 repair.json
  *   4. move the log and the snapshots, the identity last to former-data/
  *   5. write an empty log and the new identity
@@ -31,8 +31,8 @@ import {
 import type { MemberSettings } from '../arguments/options.js';
 import { awaitDiskOperation, unusableDirectoryError } from '../interface/data-directory.js';
 import { DAMAGE_ADVICE, isDamage } from '../interface/member-errors.js';
+import { askForNewId, NO_OTHER_MEMBER } from '../start/new-id.js';
 import { absolutePath } from '../start/open-directory.js';
-import { askForNewId, NO_OTHER_MEMBER } from './new-id.js';
 import {
   type DirectoryOwner,
   type PendingRepair,

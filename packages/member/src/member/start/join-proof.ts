@@ -1,8 +1,8 @@
 /** Makes a join request prove `peer.token`, because a join replaces a member of the same name that is down. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { invalid } from '@quorate/api/common';
-import type { OpenOptions } from './arguments/options.js';
-import type { JoinRequest } from './interface/api.js';
+import type { OpenOptions } from '../arguments/options.js';
+import type { JoinRequest } from '../interface/api.js';
 
 function proofOf(token: string, { name, peerAddress, instance, formerId }: JoinRequest): string {
   const claim = JSON.stringify(['quorate join', name, peerAddress, instance, formerId]);

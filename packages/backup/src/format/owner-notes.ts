@@ -6,49 +6,11 @@
  * Each side writes before it lists, so at least one sees the other. That needs no conditional write, and compares no
  * two clocks.
  */
-import { onAbort } from '@quorate/api/common';
-import type { Clock, EventLoop, WallClock } from '@quorate/io';
 import type { ClusterAndMemberIds } from '@quorate/wal';
-import { RETRY_POLICY, timeoutMessage } from '../bucket/retrying-bucket.js';
-import { BucketError } from '../common/errors.js';
-import type { Archive } from '../format/archive.js';
-
-/** In milliseconds. */
-export const OWNER_TIMES = {
-  /** Between two looks of a member at the bucket. */
-  lookMs: 5_000,
-  /** How long a member that must look waits for one request, before it serves without the response. */
-  patienceMs: 3_000,
-  /** A member that has not looked for this long, as after a freeze, looks before it serves again. */
-  lookValidMs: 10_000,
-  /** A run that has not answered for this long counts as crashed. It must exceed `lookValidMs`. */
-  silenceMs: 15_000,
-  /** How long a start waits for requests that it can do without. */
-  startTimeoutMs: 5_000,
-} as const;
+import type { Archive } from './archive.js';
 
 const RUNS_FOLDER = 'owner/runs/';
 const RUN_NOTE_PATTERN = /^(owner\/runs\/(\d{1,16})-(\d{1,16})-[0-9a-f]{16})(?:\.(asked|stopped)(?:-(\d{1,16}))?)?$/;
-
-export interface OwnerIo {
-  /** It must retry its requests, because only then do they end with their signal. */
-  readonly archive: Archive;
-  readonly clock: Clock;
-  readonly wallClock: WallClock;
-  readonly loop: Pick<EventLoop, 'timer'>;
-}
-
-/** Adds retries that report nothing, for a caller that goes on without the bucket. */
-export function withQuietRetries(io: OwnerIo): OwnerIo {
-  const after = (forMs: number, fire: () => void): (() => void) => {
-    const timer = io.loop.timer(fire);
-    timer.start(forMs);
-    return () => timer.stop();
-  };
-  const hooks = { nowMs: () => io.clock.nowMs(), after, onDelay: () => {} };
-  // The listings are short, and one that hangs holds up the member's next look.
-  return { ...io, archive: io.archive.withRetries({ ...RETRY_POLICY, readTimeoutMs: 10_000 }, hooks) };
-}
 
 export interface RunNote extends ClusterAndMemberIds {
   readonly name: string;
@@ -81,7 +43,7 @@ export function markName(clusterId: number, successorId: number): string {
   return `${marksFolder(clusterId)}${successorId}`;
 }
 
-export async function listNames(archive: Archive, folder: string, signal?: AbortSignal): Promise<string[]> {
+async function listNames(archive: Archive, folder: string, signal?: AbortSignal): Promise<string[]> {
   const names: string[] = [];
   for await (const page of archive.bucket.list(folder, '', signal)) names.push(...page.map(({ name }) => name));
   return names;
@@ -117,24 +79,4 @@ export async function readSuccessors(archive: Archive, clusterId: number, signal
 /** A bucket may forbid deletions. A note that stays costs a restore the wait for a crashed run. */
 export async function deleteNotes(archive: Archive, names: readonly string[], signal: AbortSignal): Promise<void> {
   await Promise.allSettled(names.map((name) => archive.bucket.delete(name, signal)));
-}
-
-/** Calls `run` with a signal that aborts after `limitMs`, with `outer`, and when `run` has ended. */
-export async function within<Result>(
-  { loop }: Pick<OwnerIo, 'loop'>,
-  limitMs: number,
-  run: (signal: AbortSignal) => Promise<Result>,
-  outer?: AbortSignal,
-): Promise<Result> {
-  const limit = new AbortController();
-  const forget = onAbort(outer, () => limit.abort(outer?.reason));
-  const timer = loop.timer(() => limit.abort(new BucketError('unavailable', timeoutMessage(limitMs))));
-  timer.start(limitMs);
-  try {
-    return await run(limit.signal);
-  } finally {
-    forget();
-    timer.stop();
-    limit.abort();
-  }
 }

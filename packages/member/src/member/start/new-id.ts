@@ -15,6 +15,7 @@ import {
   encodeJson,
   type Failure,
   failure,
+  type LostMember,
   type Replica,
   type Result,
   success,
@@ -23,7 +24,6 @@ import { type Query, queryPeer, type ReplacementRequest, type Transport } from '
 import { memberAddresses } from '../arguments/cluster.js';
 import type { MemberSettings } from '../arguments/options.js';
 import { abortable } from '../interface/cancellation.js';
-import type { PendingRepair } from './records.js';
 
 const VIEW_TIMEOUT_MS = 2_000;
 const REPLACE_TIMEOUT_MS = 5_000;
@@ -34,7 +34,7 @@ export const NO_OTHER_MEMBER: Failure = failure('invalid-argument', 'invalid', '
 const OTHER_CLUSTER = failure('no-leader', 'rejected', 'the responding member belongs to a different cluster');
 const UNREADABLE = failure('invalid-argument', 'invalid', 'a member sent a malformed response to the repair request');
 
-type LostData = Pick<PendingRepair, 'clusterId' | 'memberId' | 'instance'>;
+type LostData = Omit<LostMember, 'addresses'>;
 
 export interface NewIdOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
   readonly transport: Transport;
