@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { BucketError } from '../src/common/errors.js';
 import { markName, questionName, readRunNotes } from '../src/format/owner-notes.js';
 import { BackupOwner } from '../src/owner/owner.js';
 import { withQuietRetries } from '../src/owner/times.js';
@@ -20,8 +21,13 @@ async function started() {
     start: (delayMs: number) => void timers.set(run, nowMs + delayMs),
     stop: () => void timers.delete(run),
   });
-  bucket.intercept = (_operation, _name, perform) =>
-    new Promise((resolve) => responses.set(() => resolve(perform()), pace.turns));
+  /** Requests that fail, as `operation folder`. */
+  const failing = new Map<string, BucketError>();
+  bucket.intercept = (operation, name, perform) => {
+    const error = failing.get(`${operation} ${name.split('/')[1]}`);
+    if (error !== undefined) return Promise.reject(error);
+    return new Promise((resolve) => responses.set(() => resolve(perform()), pace.turns));
+  };
   const pass = async (forMs: number, check = (): void => {}): Promise<void> => {
     for (const endMs = nowMs + forMs; nowMs < endMs; check()) {
       nowMs += pace.turnMs;
@@ -46,7 +52,7 @@ async function started() {
   await pass(100);
   const run = (await reading)[0]?.run ?? '';
   const write = (name: string) => bucket.files.set(name, Uint8Array.of(10));
-  return { owner, pace, pass, run, write, files: bucket.files };
+  return { owner, failing, pace, pass, run, write, files: bucket.files };
 }
 
 test('a busy process does not serve while a question waits for its answer', async () => {
@@ -67,4 +73,27 @@ test('a slow bucket does not keep a member from serving, nor from seeing that it
   write(markName(IDS.clusterId, 7));
   await pass(20_000);
   assert.equal(owner.isReplaced, true);
+});
+
+test('a member stops at its mark, even if the rest of that look fails', async () => {
+  const { owner, failing, pass, run, write } = await started();
+  let halts = 0;
+  owner.watch(() => (halts += 1));
+  failing.set('list runs', new BucketError('denied', 'no'));
+  write(questionName(run));
+  write(markName(IDS.clusterId, 7));
+  await pass(6_000);
+  assert.equal(halts, 1);
+});
+
+test('a member goes on answering while its deletions fail', async () => {
+  const { failing, pass, run, write, files } = await started();
+  failing.set('delete runs', new BucketError('unavailable', 'later'));
+  write(questionName(run));
+  await pass(6_000);
+  const answer = [...files.keys()].at(-1) ?? '';
+  assert.ok(!answer.startsWith(run));
+  write(questionName(answer));
+  await pass(6_000);
+  assert.equal(files.size, 5);
 });

@@ -79,7 +79,7 @@ export class BackupClaim {
     const written = [run, ...[...replaced].map((clusterId) => markName(clusterId, own.clusterId))];
     let isTaken = false;
     try {
-      await this.#write(written, silent.length > 0);
+      await this.#write(written, replaced.size > 0);
       isTaken = await isFree();
       return isTaken;
     } finally {
@@ -90,7 +90,7 @@ export class BackupClaim {
     }
   }
 
-  /** A bucket that is full or read-only can still be restored, provided that no run has to be stopped. */
+  /** A very first start goes on without its note. Marks are needed, because their cluster may have no note either. */
   async #write(names: readonly string[], isNeeded: boolean): Promise<void> {
     const write = (signal: AbortSignal | undefined): Promise<unknown> =>
       mapInParallel(names, (name, requestSignal) => putNote(this.#io.archive, name, requestSignal), signal);

@@ -141,7 +141,6 @@ export class BackupOwner {
     this.#patienceTimer.stop();
     this.#isLooking = false;
 
-    if (this.#isReplaced) this.#onReplaced?.();
     this.#looked(lookedAt);
     if (this.#isReplaced || this.#isStopping) return;
     this.#lookTimer.start(Math.max(0, begunAt.nowMs + OWNER_TIMES.lookMs - this.#now().nowMs));
@@ -163,7 +162,9 @@ export class BackupOwner {
     const { archive } = this.#io;
     const { clusterId, memberId } = this.#ids;
     const checkMarks = async (signal: AbortSignal): Promise<void> => {
-      if ((await readSuccessors(archive, clusterId, signal)).length > 0) this.#isReplaced = true;
+      if ((await readSuccessors(archive, clusterId, signal)).length === 0) return;
+      this.#isReplaced = true;
+      this.#onReplaced?.();
     };
     const [notes] = await this.#request((signal) => Promise.all([readRunNotes(archive, signal), checkMarks(signal)]));
     const answeredAt = this.#now();
@@ -181,7 +182,9 @@ export class BackupOwner {
       this.#run = run;
     } else this.#written = undefined;
 
-    await this.#request((signal) => deleteNotes(archive, this.#obsolete, signal));
+    // A deletion that keeps failing must not hold up the next look.
+    const clear = (signal: AbortSignal): Promise<void> => deleteNotes(archive, this.#obsolete, signal);
+    await this.#request((signal) => within(this.#io, OWNER_TIMES.patienceMs, clear, signal));
     this.#obsolete = [];
     return answeredAt;
   }

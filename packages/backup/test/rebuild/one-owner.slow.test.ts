@@ -7,6 +7,7 @@ import type { MemberStore } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
+import { BucketError, DirectoryBucket } from '../../src/index.js';
 import { Site } from './site.js';
 
 const OUTDATED = /this data directory is outdated.*restore: 'required'.*new backup URL/;
@@ -204,4 +205,25 @@ it('a start with the wrong key fails while the old store still serves', async (t
   const old = await sell(await site.open('old', withKey('1')), 1);
   await assert.rejects(site.open('new', withKey('2')), /cannot be restored: .* is encrypted with the key/);
   assert.equal(await old.kv.increment('invoices'), 2);
+});
+
+it('a restore waits while it cannot mark the former cluster, whose member may have no note either', async (t) => {
+  const site = new Site(t);
+  await (await sell(await site.open('old'), 5)).close(CLOSE);
+  const put = t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new BucketError('denied', 'full')));
+  const opening = site.open('new');
+  await site.saw(/new waiting-to-restore the bucket refuses the notes.*quorate backup restore.*: full/);
+  assert.deepEqual(site.restorers, []);
+  put.mock.restore();
+  assert.equal(await (await opening).kv.increment('invoices'), 6);
+});
+
+it('a removed member leaves no note that a restore would wait for', async (t) => {
+  const site = new Site(t);
+  const start = await site.list();
+  const [a, , c] = await Promise.all([start('a'), start('b'), start('c')]);
+  await waitUntil(() => runsOf(site).length === 3, 'all members have a note');
+  await waitUntil(() => a.cluster.remove(c.cluster.status().id).then(() => true));
+  await c.stopped;
+  assert.equal(runsOf(site).length, 2);
 });

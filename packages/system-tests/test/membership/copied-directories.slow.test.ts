@@ -39,6 +39,12 @@ describe('copied data directories', () => {
     await member.kill('SIGTERM');
     member.wipe();
     cpSync(copy, member.dataDirectory, { recursive: true });
+    member.start();
+    assert.equal((await member.waitExit()).code, 1);
+    await member.waitLog(/this data directory is a copy/);
+
+    // A move that is declared by mistake still shows, because the leader knows what the member has acknowledged.
+    rmSync(path.join(member.dataDirectory, 'last-start'));
     const since = member.logPosition;
     member.start();
     const { code } = await member.waitExit();

@@ -160,7 +160,7 @@ async function fullDisk(cluster: ExampleCluster, page: Page): Promise<void> {
   });
   await put(cluster, 'last', 'without the second');
   assert.match(await cluster.paste(page.commands('A full disk', 1)), /100%/);
-  await cluster.run('wait $(cat node2.pid) || true; rm node2; mv disk/data node2');
+  await cluster.run('wait $(cat node2.pid) || true; rm node2; mv disk/data node2; rm node2/last-start');
   await cluster.paste(page.commands('A full disk', 3));
 }
 
