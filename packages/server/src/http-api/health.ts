@@ -133,6 +133,8 @@ export class HealthChecks {
   lacksJoinAddress = false;
   /** Whether the member refuses clients because it has yet to enable authentication. */
   awaitsAuth: () => boolean = () => false;
+  /** Whether a changed QUORATE_ROOT_PASSWORD may not have ended the old password yet. */
+  awaitsPassword = false;
   diskHang: () => DiskHang | undefined = () => undefined;
 
   /** All checks by type and name, including those that never ran. */
@@ -192,7 +194,12 @@ export class HealthChecks {
     if (this.awaitsAuth()) return textError(503, `[-]running failed: ${AWAITS_AUTH}`);
     const disk = check === undefined ? this.#diskFailure(query) : undefined;
     if (disk !== undefined) return textError(503, `[-]disk failed: ${disk}`);
-    return this.#run('readyz', checks, serverState.member, query);
+    const response = await this.#run('readyz', checks, serverState.member, query);
+    // The change needs a leader. A probe that asks for none must pass without it, or a lone survivor would be killed.
+    const needsLeader =
+      check === undefined && !new URLSearchParams(query).getAll('exclude').includes('linearizable_read');
+    if (response.status !== 200 || !needsLeader || !this.awaitsPassword) return response;
+    return textError(503, "[-]running failed: checking root's password");
   }
 
   /**
