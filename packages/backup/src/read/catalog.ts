@@ -88,17 +88,13 @@ export async function timelineIdsFromRecords(archive: Archive, signal?: AbortSig
   return ids;
 }
 
-/** Returns the first folder of the prefix that has a file after `after`. */
-async function nextFolder(
-  archive: Archive,
-  after: string,
-  signal: AbortSignal | undefined,
-): Promise<string | undefined> {
+/** Returns the folders of the first page that has any, among the files after `after`. */
+async function nextFolders(archive: Archive, after: string, signal: AbortSignal | undefined): Promise<string[]> {
   for await (const page of archive.bucket.list('', after, signal)) {
-    const name = page.find((file) => file.name.includes('/'))?.name;
-    if (name !== undefined) return name.slice(0, name.indexOf('/'));
+    const folders = page.flatMap(({ name }) => (name.includes('/') ? name.slice(0, name.indexOf('/')) : []));
+    if (folders.length > 0) return [...new Set(folders)];
   }
-  return undefined;
+  return [];
 }
 
 /**
@@ -107,10 +103,12 @@ async function nextFolder(
  */
 async function timelineIdsFromFolders(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
   const ids: string[] = [];
-  // `0` follows `/` in ASCII, so each listing skips a whole folder. No id starts with a letter after `f`.
-  let folder = await nextFolder(archive, '', signal);
-  for (; folder !== undefined && folder < 'g'; folder = await nextFolder(archive, `${folder}0`, signal)) {
-    if (isId(folder)) ids.push(folder);
+  for (let after = ''; after < 'g'; ) {
+    const folders = await nextFolders(archive, after, signal);
+    ids.push(...folders.filter(isId));
+    // `0` follows `/` in ASCII, so the next listing skips the rest of the last folder. No id starts with a letter after
+    // `f`.
+    after = `${folders.at(-1) ?? 'g'}0`;
   }
   return ids;
 }
