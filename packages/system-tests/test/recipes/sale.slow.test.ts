@@ -38,17 +38,23 @@ test('exactly 1,000 seats are sold to 5,000 competing buyers even if the leader 
   const [first] = stores as [ClientStore];
   await first.kv.put('stock', '1000');
   const leader = await cluster.leader();
-  let killing: Promise<unknown> | undefined;
+  let killed = (): void => {};
+  const killing = new Promise<void>((resolve) => (killed = resolve));
   let [ended, endedAtKill] = [0, 0];
   const orders = Array.from({ length: 5_000 }, (_, at) => `orders/${at}`);
   const endings = await Promise.all(
     orders.map(async (order, at) => {
+      // If this process stalls, the leader answers all other buyers before it is killed.
+      if (at >= 4_900) await killing;
       const ending = await buy(stores[at % 4] as Store, order);
-      if (++ended === 300) killing = leader.kill('SIGKILL').then(() => (endedAtKill = ended));
+      if (++ended === 300)
+        void leader
+          .kill('SIGKILL')
+          .then(() => (endedAtKill = ended))
+          .then(killed);
       return ending;
     }),
   );
-  await killing;
   assert.ok(endedAtKill < 5_000, 'the leader has died during the sale');
   assert.deepEqual([...new Set(endings)].toSorted(), ['out-of-bounds', 'sold']);
   const sold = orders.filter((_, at) => endings[at] === 'sold');
