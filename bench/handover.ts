@@ -53,7 +53,8 @@ try {
 
   await store.close();
   store = await start(true);
-  await delay(IDLE_MS / 4);
+  // The notes that follow the last write come within a minute.
+  await delay(1.5 * IDLE_MS);
   link.kept = [];
   await delay(IDLE_MS);
   const methods = String(Buffer.concat(link.kept)).match(/\b[A-Z]+(?= \/\S* HTTP\/1\.1)/g) ?? [];
