@@ -38,24 +38,19 @@ test('exactly 1,000 seats are sold to 5,000 competing buyers even if the leader 
   const [first] = stores as [ClientStore];
   await first.kv.put('stock', '1000');
   const leader = await cluster.leader();
-  let killed = (): void => {};
-  const killing = new Promise<void>((resolve) => (killed = resolve));
-  let [ended, endedAtKill] = [0, 0];
+  let ended = 0;
+  const endedAtKill = leader.exited.then(() => ended);
   const orders = Array.from({ length: 5_000 }, (_, at) => `orders/${at}`);
   const endings = await Promise.all(
     orders.map(async (order, at) => {
       // If this process stalls, the leader answers all other buyers before it is killed.
-      if (at >= 4_900) await killing;
+      if (at >= 4_900) await endedAtKill;
       const ending = await buy(stores[at % 4] as Store, order);
-      if (++ended === 300)
-        void leader
-          .kill('SIGKILL')
-          .then(() => (endedAtKill = ended))
-          .then(killed);
+      if (++ended === 300) void leader.kill('SIGKILL');
       return ending;
     }),
   );
-  assert.ok(endedAtKill < 5_000, 'the leader has died during the sale');
+  assert.ok((await endedAtKill) < 5_000, 'the leader has died during the sale');
   assert.deepEqual([...new Set(endings)].toSorted(), ['out-of-bounds', 'sold']);
   const sold = orders.filter((_, at) => endings[at] === 'sold');
   assert.equal(sold.length, 1_000);
