@@ -198,6 +198,13 @@ export class Archive {
     }
   }
 
+  /** Returns the names of all files below a folder that has few. */
+  async listNames(folder: string, signal?: AbortSignal): Promise<string[]> {
+    const names: string[] = [];
+    for await (const page of this.bucket.list(folder, '', signal)) names.push(...page.map(({ name }) => name));
+    return names;
+  }
+
   /** Gets the stored bytes of a file that must exist. */
   async fetch(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array> {
     const bytes = await this.#get(name, Math.min(bytesMax, LOG_BYTES_MAX + ENVELOPE_BYTES), signal);
@@ -221,11 +228,7 @@ export class Archive {
   }
 
   async #listVerifications(timeline: string, signal: AbortSignal | undefined): Promise<string[]> {
-    const names: string[] = [];
-    for await (const page of this.bucket.list(verificationsFolder(timeline), '', signal)) {
-      names.push(...page.map(({ name }) => name).filter(isVerificationName));
-    }
-    return names;
+    return (await this.listNames(verificationsFolder(timeline), signal)).filter(isVerificationName);
   }
 
   async #get(name: string, bytesMax: number, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {

@@ -43,14 +43,8 @@ export function markName(clusterId: number, successorId: number): string {
   return `${marksFolder(clusterId)}${successorId}`;
 }
 
-async function listNames(archive: Archive, folder: string, signal?: AbortSignal): Promise<string[]> {
-  const names: string[] = [];
-  for await (const page of archive.bucket.list(folder, '', signal)) names.push(...page.map(({ name }) => name));
-  return names;
-}
-
 export async function readRunNotes(archive: Archive, signal?: AbortSignal): Promise<RunNote[]> {
-  return (await listNames(archive, RUNS_FOLDER, signal)).flatMap((name): RunNote | [] => {
+  return (await archive.listNames(RUNS_FOLDER, signal)).flatMap((name): RunNote | [] => {
     const [, run, clusterId, memberId, kind = 'runs', index] = RUN_NOTE_PATTERN.exec(name) ?? [];
     if (run === undefined) return [];
     const ids = { clusterId: Number(clusterId), memberId: Number(memberId) };
@@ -72,7 +66,7 @@ export async function hasStopped(
 /** Returns the ids of the clusters that have replaced this one. */
 export async function readSuccessors(archive: Archive, clusterId: number, signal?: AbortSignal): Promise<number[]> {
   const folder = marksFolder(clusterId);
-  const names = await listNames(archive, folder, signal);
+  const names = await archive.listNames(folder, signal);
   return names.flatMap((name) => /^\d{1,16}$/.exec(name.slice(folder.length))?.map(Number) ?? []);
 }
 

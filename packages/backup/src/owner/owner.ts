@@ -60,8 +60,8 @@ export class BackupOwner {
 
   /** True if a restore may have taken this member for crashed. It must not serve until it has looked. */
   get mustLook(): boolean {
-    const { nowMs, dateMs } = this.#now();
-    const ageMs = Math.max(nowMs - this.#lookedAt.nowMs, dateMs - this.#lookedAt.dateMs);
+    const { clock, wallClock } = this.#io;
+    const ageMs = Math.max(clock.nowMs() - this.#lookedAt.nowMs, wallClock.dateMs() - this.#lookedAt.dateMs);
     return ageMs > OWNER_TIMES.lookValidMs && !this.#isStopping;
   }
 

@@ -81,14 +81,10 @@ export interface RecentFilesFilter {
 }
 
 export async function timelineIdsFromRecords(archive: Archive, signal?: AbortSignal): Promise<string[]> {
-  const ids: string[] = [];
-  for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal)) {
-    ids.push(...page.flatMap(({ name }) => parseTimelineName(name) ?? []));
-  }
-  return ids;
+  return (await archive.listNames(TIMELINES_FOLDER, signal)).flatMap((name) => parseTimelineName(name) ?? []);
 }
 
-/** Returns the folders of the first page that has any, among the files after `after`. */
+/** Lists the files after `after` until a page has some that lie in folders, and returns those folders. */
 async function nextFolders(archive: Archive, after: string, signal: AbortSignal | undefined): Promise<string[]> {
   for await (const page of archive.bucket.list('', after, signal)) {
     const folders = page.flatMap(({ name }) => (name.includes('/') ? name.slice(0, name.indexOf('/')) : []));

@@ -52,6 +52,7 @@ test('an export of a data directory has the real time of expiry', async (t) => {
   await store.kv.put('token', 'valid', { ttlMs: HOUR_MS });
   const afterMs = Date.now();
   await store.close();
+  // An export that counted from the present time would now be late by more than the margin below.
   await sleep(3_000);
 
   const { expireAt } = JSON.parse((await quorate(['export', '--offline', root])).out);

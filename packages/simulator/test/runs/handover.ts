@@ -53,7 +53,7 @@ class Host {
   readonly counts = { owners: 0, lostRaces: 0, replaced: 0 };
   /** Whether the bucket fails. It does in every third run, until the storm ends. */
   isInjectingFaults: boolean;
-  /** What a restore would find. Each upload replaces the object. */
+  /** The state that a restore would find. Each upload replaces the object. */
   backup: { readonly clusterId: number; readonly counter: number } | undefined;
   /** The cluster that was the last to begin serving. */
   newest = 0;

@@ -16,6 +16,7 @@ import { NodeProcess } from '../common/node-process.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const CLIENTS = 2;
+/** Milliseconds between a client's requests. They set the load, and no check depends on them. */
 const CLIENT_PAUSE_MS = 10;
 
 type Deployment = 'stop-first' | 'start-first' | 'two at once' | 'killed' | 'killed while the next waits' | 'frozen';
@@ -99,6 +100,7 @@ class Instance {
   /** Requests that wait for a frozen process. They are sent after its successor has begun to serve. */
   async requestsAfterWaking(): Promise<string[]> {
     const responses = Array.from({ length: 5 }, () => this.#get('/'));
+    // A frozen process cannot confirm that the requests have reached its socket. Later ones must fail all the same.
     await sleep(100);
     this.process.child.kill('SIGCONT');
     return (await Promise.all(responses)).filter((text) => text !== '');

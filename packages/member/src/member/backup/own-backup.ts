@@ -37,9 +37,8 @@ export interface OwnOptions {
 
 /** A bucket that does not respond in time refuses nobody. */
 export async function ownBackup(archive: Archive, booted: BootResult, options: OwnOptions): Promise<BackupOwner> {
-  const { url, usesBackup } = options;
+  const { url, usesBackup, signal } = options;
   const io = withQuietRetries(systemOwnerIo(archive));
-  const { signal } = options;
   const { silenceMs, startTimeoutMs } = OWNER_TIMES;
   const attempt = (limitMs: number, check: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> =>
     within(io, limitMs, check, signal).catch(() => {
@@ -48,7 +47,8 @@ export async function ownBackup(archive: Archive, booted: BootResult, options: O
     });
 
   // A start that is refused must leave the notes alone, because they may be those of the running original.
-  const end = loneLogEnd(booted);
+  const isBranching = beginsChildTimeline(booted);
+  const end = isBranching ? undefined : loneLogEnd(booted);
   if (end !== undefined && (await attempt(startTimeoutMs, (limit) => isOutdated(io.archive, end, limit)))) {
     throw new StartRefused(outdatedFailure(url));
   }
@@ -59,7 +59,7 @@ export async function ownBackup(archive: Archive, booted: BootResult, options: O
     await within(io, startTimeoutMs, (first) => timelineIdsFromRecords(io.archive, first), limit);
     return (await BackupClaim.ask(io, { ownClusterId: booted.identity.clusterId, signal: limit })) === undefined;
   };
-  if (beginsChildTimeline(booted) && (await attempt(silenceMs + startTimeoutMs, isAnswered))) {
+  if (isBranching && !booted.isRestored && (await attempt(silenceMs + startTimeoutMs, isAnswered))) {
     throw new StartRefused(
       `another store still uses the backup at ${url}: stop it, and start this member again. ` +
         "For a copy for staging, set QUORATE_BACKUP_URL=none (in open(), backup: 'none')",
@@ -78,19 +78,17 @@ function loneLogEnd({ identity: { clusterId, memberId }, recovered }: BootResult
   const { memberList, appliedIndex } = recovered.state;
   const { entries } = recovered.initial;
   const timeline = memberList.timeline?.id;
-  // A restore or a force has left the old timeline on purpose.
-  const isNewCluster = timeline === undefined && memberList.branchAt(0) !== undefined;
   const index = entries.at(-1)?.index ?? appliedIndex;
   const unapplied = Array.from({ length: index - appliedIndex }, (_, back) => entries.at(-1 - back));
   const isAlone =
     memberList.list().length === 1 &&
     memberList.get(memberId) !== undefined &&
     unapplied.every((entry) => entry?.type === 'normal');
-  return isAlone && !isNewCluster ? { clusterId, timeline, index } : undefined;
+  return isAlone ? { clusterId, timeline, index } : undefined;
 }
 
-/** Whether a command has restored or forced the directory, whose timeline is then about to become the current one. */
-function beginsChildTimeline({ recovered, isRestored }: BootResult): boolean {
+/** Whether a restore or a force has left the old timeline on purpose, and the next one is about to begin. */
+function beginsChildTimeline({ recovered }: BootResult): boolean {
   const { memberList } = recovered.state;
-  return !isRestored && memberList.timeline === undefined && memberList.branchAt(0) !== undefined;
+  return memberList.timeline === undefined && memberList.branchAt(0) !== undefined;
 }
