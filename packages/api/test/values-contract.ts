@@ -95,7 +95,7 @@ export function testValues(opened: () => Opened): void {
       tx.put(prefix + (await tx.range({ prefix })).count, item);
     await assert.rejects(
       store.transact((tx) => Promise.all([add(tx, 'a'), add(tx, 'b')])),
-      { kind: 'invalid', message: /first put would be lost: use tx\.update\(\)/ },
+      { kind: 'invalid', message: /earlier put would be lost: use tx\.update\(\)/ },
     );
     assert.deepEqual([await textAt('app/values/token'), await textAt(`${prefix}0`)], ['1', undefined]);
   });

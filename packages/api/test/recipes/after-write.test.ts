@@ -6,16 +6,6 @@ import { testStore } from '@quorate/member/test-store';
 
 const away = (): Promise<never> => Promise.reject(new StoreError('unavailable', 'rejected', 'no endpoint'));
 
-test('update() with a `once` id returns the written value even if rereading the key fails', async (t) => {
-  const store = testStore();
-  const stock = store.value('stock').json({ initial: 5 });
-  const sell = (count: number): number => {
-    t.mock.method(store.kv, 'get', away, { times: 1 });
-    return count - 1;
-  };
-  assert.deepEqual([await stock.update(sell, { once: 'sale' }), await stock.get()], [4, 4]);
-});
-
 test('destroy() takes one read and one write, so a failure leaves the whole queue', async (t) => {
   const store = testStore();
   const queue = store.queue('q');

@@ -83,6 +83,32 @@ test("a put that would lose another put or a key's expiry is refused", async () 
   for (const [message, work] of REFUSED) await assert.rejects(warningsOf(work), { kind: 'invalid', message });
 });
 
+/** Yields each order of the steps' calls. A step's first call reads, and its second puts. */
+function* orders(left: readonly number[]): Generator<number[]> {
+  if (left.length === 0) yield [];
+  for (const step of new Set(left)) {
+    for (const rest of orders(left.toSpliced(left.indexOf(step), 1))) yield [step, ...rest];
+  }
+}
+
+test('no order of steps that each read a key and put it loses a put', async () => {
+  await using store = testStore();
+  const outcomes = new Set<unknown>();
+  for (const order of orders([1, 1, 10, 10, 100, 100])) {
+    const sum = store.value(order.join()).json({ initial: 0 });
+    const run = async (tx: Tx): Promise<void> => {
+      const seen = new Map<number, number>();
+      for (const step of order) {
+        if (seen.has(step)) tx.put(sum, (seen.get(step) ?? 0) + step);
+        else seen.set(step, await tx.get(sum));
+      }
+    };
+    await store.transact(run).catch((error: Error) => assert.match(error.message, /read twice and then put twice/));
+    outcomes.add(await sum.get());
+  }
+  assert.deepEqual(outcomes, new Set([111, 0]));
+});
+
 test('a key may be put twice after one read, or with the same object', async () => {
   for (const work of [
     async (tx, _, sum) => [await tx.update(sum, added), await tx.get(sum), tx.put(sum, 1), tx.put(sum, 2)],

@@ -1,31 +1,18 @@
 /** Tests typed values, including initial values, update() with schemas, and values that JSON cannot represent. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Schema } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
+import { n, updated } from './codecs/setup.js';
 
 const INVALID = { kind: 'invalid' };
 const seconds = z.number().transform((count) => count * 1000);
-const n = z.number();
 
-/** Stores a value, updates it once through the schema, and returns the JSON that is then stored. */
-async function updated<Output>(
-  schema: Schema<unknown, Output>,
-  stored: unknown,
-  change: (old: Output) => unknown,
-): Promise<unknown> {
-  const store = testStore();
-  await store.value('v').json().put(stored);
-  await store.value('v', schema).update(change);
-  return await store.value('v').json().get();
-}
-
-test('callers cannot mutate an initial value or a default', async () => {
+test('callers cannot mutate an initial value', async () => {
   const store = testStore();
   const initial = { deep: { n: 0 } };
   const schema = z.object({ deep: z.object({ n }) });
-  for (const value of [store.value('a').json({ initial }), store.value('b', schema.default(initial))]) {
+  for (const value of [store.value('a').json({ initial }), store.value('b', schema, { initial })]) {
     const count = (old: typeof initial): typeof initial => {
       old.deep.n += 1;
       return old;
@@ -93,23 +80,6 @@ test('update() fails if the schema would transform an already transformed field 
     n: 1,
   }));
   assert.deepEqual(converted, { ...stored, n: 1 });
-});
-
-test('update() preserves defaults and unknown fields, and leaves out a field that the schema can compute', async () => {
-  let reads = 0;
-  const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
-    [z.object({ n, d: n.default(7) }), { d: 7 }],
-    [z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n })), {}],
-    [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), { read: 0 }],
-    [z.looseObject({ n }), {}],
-  ];
-  for (const [schema, others] of cases) {
-    assert.deepEqual(await updated(schema, { n: 1, newer: true }, (old) => ({ ...old, n: 2 })), {
-      n: 2,
-      newer: true,
-      ...others,
-    });
-  }
 });
 
 test('a deduplicated update() does not call its callback again', async () => {

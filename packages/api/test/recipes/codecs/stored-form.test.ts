@@ -1,0 +1,274 @@
+/** Tests that a write stores the fields that its schema reads. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { testStore } from '@quorate/member/test-store';
+import { z } from 'zod';
+import { n, namesOf, random, stored } from './setup.js';
+
+const ROW = { id: 7, name: 'Ada', passwordHash: 'bcrypt-hash' };
+const User = z.object({ id: n, name: z.string(), key: random });
+
+test('no kind of write stores a field that its schema strips, and each stores the defaults', async () => {
+  await using store = testStore();
+  const [value, queue] = [store.value('value', User), store.queue('queue', { schema: User })];
+  await value.put(ROW);
+  await store.value('initial', User, { initial: { id: 0, name: '', key: '' } }).update(() => ROW);
+  await store.transact((tx) => tx.put(store.value('tx', User), ROW));
+  await store
+    .txn()
+    .do(await store.value('prepared', User).prepare(ROW))
+    .commit();
+  await queue.add(ROW);
+  await queue.addMany([{ value: ROW }]);
+  await store.memo('memo/', { bytesMax: 2 ** 20, schema: User }).get('7', () => ROW);
+  const messages: string[] = [];
+  await store
+    .channel('channel')
+    .text()
+    .subscribe((text) => void messages.push(text));
+  await store.channel('channel', { schema: User }).publish(ROW);
+  await store.clock.advance(100);
+
+  const { keyValues } = await store.kv.range({ prefix: '' });
+  const texts = [
+    ...messages,
+    ...keyValues.filter(({ key }) => !String(key).includes('channel')).map((found) => String(found.value)),
+  ];
+  const rows = texts.filter((text) => text.includes('Ada'));
+  assert.equal(rows.length, 8);
+  for (const text of rows) assert.match(text, /\{"id":7,"name":"Ada","key":"[-\da-f]{36}"\}/);
+});
+
+test('each run of a repeat gets its own default, which its attempts share', async () => {
+  await using store = testStore();
+  const queue = store.queue('payments', { schema: User, retryAfterMs: 1000 });
+  await queue.repeat('rent', { pattern: '* * * * *', value: ROW });
+  assert.deepEqual((await queue.repeats())[0]?.value, { id: 7, name: 'Ada' });
+  const keys: string[] = [];
+  const handler = (job: { attempt: number; value: { key: string } }): void => {
+    keys.push(job.value.key);
+    if (job.attempt === 1) throw new Error('the response was lost');
+  };
+  void queue.work(handler, { onFailure() {} });
+  while (keys.length < 4) await store.clock.advance(10_000);
+  assert.deepEqual([keys[0] === keys[1], keys[2] === keys[3], keys[1] === keys[2]], [true, true, false]);
+});
+
+test('a completion writes a typed value, with its checks and defaults', async () => {
+  await using store = testStore();
+  const [user, queue] = [store.value('user', User), store.queue('q', { keepDoneMs: 60_000 })];
+  await assert.rejects(user.prepare({ id: 7 } as never), { kind: 'invalid', message: /name/ });
+  void queue.work(async (_, { completion }) => void completion.do(await user.prepare(ROW, { ttlMs: 5000 })));
+  await queue.finished((await queue.add(1)).id);
+  assert.deepEqual(await user.get(), await store.value('user').json().get());
+  await store.clock.advance(7000);
+  assert.equal(await user.get(), undefined);
+});
+
+test('a missing key is not read through its schema', async () => {
+  await using store = testStore();
+  const Current = z.object({ version: z.literal(2), role: z.string().default('member') });
+  const migrating = z.preprocess((old) => ({ ...(old as object), version: 2 }), Current);
+  for (const schema of [migrating, z.coerce.string(), n.default(1)]) {
+    const value = store.value<unknown, unknown>('gone', schema);
+    assert.deepEqual([await value.get(), (await value.follow().next()).value], [undefined, undefined]);
+    await assert.rejects(
+      value.update((old) => old),
+      /does not exist.*initial/,
+    );
+  }
+});
+
+test('a put runs its schema twice, and reads no clock', async (t) => {
+  let runs = 0;
+  const item = z.object({ weight: n.max(1).default(Math.random), unit: z.enum(['kg']).default('kg') });
+  const schema = z.array(item).refine(() => ++runs);
+  await using store = testStore();
+  const lines = Array.from({ length: 100 }, () => ({ stripped: 1, weight: undefined }));
+  const now = t.mock.method(Date, 'now');
+  await store.value('v', schema).prepare(lines);
+  assert.deepEqual([runs, now.mock.callCount()], [2, 0]);
+  await store.value('v', schema).put(lines);
+  await store.transact(async (tx) => {
+    await tx.get(store.value('v', schema));
+    runs = 0;
+    tx.put(store.value('v', schema), lines);
+  });
+  assert.equal(runs, 2);
+});
+
+test('a write stores a default of each type, however it is declared', async () => {
+  const schema = z.object({
+    s: z.string().default('a'),
+    b: z.boolean().default(false),
+    named: n.default(() => 9).meta({ id: 'Expiry' }),
+    list: z.array(n).default([1]),
+    object: z.object({ n }).default({ n: 1 }),
+    record: z.record(z.string(), n).default({ a: 1 }),
+    any: z.any().default({ deep: [{ a: 1 }] }),
+    at: z.coerce.date().default(new Date(0)),
+    caught: n.catch(3),
+    filled: z
+      .string()
+      .optional()
+      .transform((text) => text ?? 'x'),
+  });
+  assert.deepEqual(await stored(schema, {}), JSON.parse(JSON.stringify(schema.parse({}))));
+});
+
+const compute = (old: { box: string }): object => ({ ...old, plain: atob(old.box), nonce: randomUUID() });
+
+test('a write stores no computed field, even if the caller passes it', async () => {
+  for (const object of [z.object, z.looseObject, z.strictObject]) {
+    const login = object({ box: z.string(), d: n.default(1) }).transform(compute);
+    assert.deepEqual(await stored(login, { box: 'YQ==' }), { box: 'YQ==', d: 1 });
+  }
+  const login = z.object({ box: z.string() }).transform(compute);
+  assert.deepEqual(await stored(login, login.parse({ box: 'YQ==' })), { box: 'YQ==' });
+  assert.deepEqual(await stored(z.object({ login: login.prefault({ box: 'YQ==' }) }), {}), { login: { box: 'YQ==' } });
+  assert.deepEqual(
+    await stored(
+      z.object({
+        none: z
+          .string()
+          .optional()
+          .transform((text) => text ?? null),
+      }),
+      {},
+    ),
+    {},
+  );
+});
+
+test('a write keeps what its schema reads or passes on, wherever the output has it', async () => {
+  class Client {
+    readonly #config: unknown;
+    constructor(config: unknown) {
+      this.#config = config;
+    }
+    get config(): unknown {
+      return this.#config;
+    }
+  }
+  const config = { host: 'db', pool: { size: 5 } };
+  const checked = z.custom((given) => 'host' in (given as object));
+  for (const schema of [
+    z.object({ config: checked }).transform((given) => ({ moved: given.config })),
+    z.object({ config: z.unknown() }).transform((given) => new Client(given.config)),
+    z.object({ config: z.unknown() }).transform(() => 0),
+    z.object({ config: z.looseObject({}) }),
+    z.preprocess((given) => structuredClone(given), z.object({})),
+    z.preprocess(async (given) => structuredClone(given), z.object({})),
+  ]) {
+    assert.deepEqual(await stored(schema, { config }), { config });
+  }
+  const moving = z.object({ config: z.object({ host: z.string() }) }).transform((given) => new Client(given.config));
+  assert.deepEqual(await stored(moving, { config }), { config: { host: 'db' } });
+  assert.deepEqual(await stored(z.object({ name: z.string().optional() }), { hash: 1 }), {});
+});
+
+test('each item of a sorted list stores its own defaults', async () => {
+  const item = z.object({ rank: n, id: random, role: z.string().default('user') });
+  const sorted = z.array(item).transform((all) => all.toSorted((a, b) => a.rank - b.rank));
+  const list = (await stored(sorted, [{ rank: 2 }, { rank: 1, role: 'admin' }])) as z.output<typeof sorted>;
+  assert.deepEqual(
+    list.map(({ rank, role, id }) => [rank, role, id.length]),
+    [
+      [2, 'user', 36],
+      [1, 'admin', 36],
+    ],
+  );
+});
+
+test('a default that would be read differently is refused by its name', async () => {
+  for (const field of [
+    z.date().default(() => new Date()),
+    z.any().default(() => new Date()),
+    n.default(5).transform((seconds) => seconds * 1000),
+    z.coerce.bigint().default(1n),
+    n.min(1).default(0),
+  ]) {
+    const schema = z.object({ inner: z.object({ fine: random, field }) });
+    await assert.rejects(stored(schema, { inner: {} }), {
+      kind: 'invalid',
+      message: /default of inner\.field cannot.*pass the field/,
+    });
+  }
+  // With its version, the old form would no longer be converted.
+  const migrating = z.preprocess(
+    (old: { v?: number; cents: number }) => (old.v ? old : { v: 2, cents: old.cents * 100 }),
+    z.object({ v: n, cents: n }),
+  );
+  await assert.rejects(stored(migrating, { cents: 5 }), /default of v cannot/);
+});
+
+test('a write stores the value that a declared function has now', async () => {
+  let tenant = '';
+  const schema = z.object({ tenant: z.string().default(() => tenant), ends: z.string().default(() => `${tenant}9`) });
+  for (tenant of ['1800000000', 'b', 'c']) assert.deepEqual(await stored(schema, {}), { tenant, ends: `${tenant}9` });
+});
+
+test('an async check around a schema of Zod runs at each write', async () => {
+  const inner = z.object({ n, key: random });
+  const validate = async (given: unknown) =>
+    (given as { n: number }).n < 0 ? { issues: [{ message: 'negative' }] } : await inner['~standard'].validate(given);
+  const schema = Object.create(inner, { '~standard': { value: { ...inner['~standard'], validate } } });
+  assert.deepEqual(await namesOf(schema, { n: 1 }), ['key', 'n']);
+  await assert.rejects(stored(schema, { n: -1 }), /negative/);
+});
+
+test('a default object is stored whole if the schema catches, clamps or passes on its fields', async () => {
+  const constants = { theme: 'light' as const, volume: 100 };
+  const make = (): typeof constants & { id: string } => ({ id: randomUUID(), ...constants });
+  const settings = z.object({ id: z.string(), theme: z.enum(['light']), volume: n.transform((v) => Math.min(v, 100)) });
+  for (const p of [settings.catch(make), settings.default(make), z.any().default(make)]) {
+    const result = (await stored(z.object({ p }), {})) as { p: object };
+    assert.deepEqual(Object.keys(result.p), ['id', 'theme', 'volume']);
+  }
+});
+
+test('a cycle is refused after few visits of its objects', async () => {
+  let visits = 0;
+  const order = {
+    get lines(): unknown[] {
+      visits += 1;
+      return Array.from({ length: 5 }, () => ({ order }));
+    },
+  };
+  await assert.rejects(stored(z.any(), order), /circular/);
+  assert.ok(visits < 20, `${visits} visits`);
+});
+
+test('a schema gets the JSON form of a value, and its changes to that input are not stored', async () => {
+  const seen: unknown[] = [];
+  const schema = z.any().transform((given) => {
+    seen.push(structuredClone(given));
+    given.inner.n += 1;
+    return 0;
+  });
+  const inner = { n: -0, gone: undefined, [Symbol('hidden')]: 1 };
+  for (const other of [[1], [undefined], new Date(0), JSON.parse('{"__proto__":{"a":1}}')]) {
+    const expected = JSON.parse(JSON.stringify({ inner, other }));
+    assert.deepEqual([await stored(schema, { inner, other }), seen.pop()], [expected, expected]);
+  }
+});
+
+test('without a schema, a Date is read as a string, and has that type', async () => {
+  await using store = testStore();
+  interface Trial {
+    readonly ends: Date;
+    readonly paid: readonly Date[];
+  }
+  const [date, text] = [new Date(0), new Date(0).toISOString()];
+  const trial = store.value('v').json<Trial>({ initial: { ends: date, paid: [] } });
+  assert.equal((await trial.get()).ends satisfies string, text);
+  const { paid } = await trial.update((old) => ({ ...old, paid: [...old.paid, date] }));
+  assert.deepEqual(paid satisfies readonly string[], [text]);
+
+  const queue = store.queue<Trial>('q');
+  const { id } = await queue.add({ ends: date, paid: [] });
+  assert.equal((await queue.get(id))?.value.ends satisfies string | undefined, text);
+  const ends = await new Promise<string>((resolve) => void queue.work((job) => resolve(job.value.ends)));
+  assert.equal(ends, text);
+});
