@@ -5,10 +5,10 @@ import { invalid } from '../../common/errors.js';
 import { checkNotRounded, type JsonInput, type JsonOutput, jsonFormOf, jsonOf } from '../../common/json.js';
 import { checkCopiedFields } from './double-transform.js';
 import { Origins } from './origins.js';
-import { outputOf, runSchema, type Schema, standardSchema } from './schema.js';
+import { outputOf, type Schema, standardSchema } from './schema.js';
 import { isSame, snapshotOf } from './snapshots.js';
 import { type IsSettled, toStoredForm } from './stored-form.js';
-import { applyUpdate, type Written } from './update.js';
+import { applyUpdate } from './update.js';
 
 /** Turns values into bytes and back. */
 export interface Codec<Input, Output> {
@@ -19,20 +19,14 @@ export interface Codec<Input, Output> {
   checkOutput?(value: unknown): Promise<void>;
   /** Records a read for encode(), before the program can change the value. Only the codecs of JSON have this method. */
   readOf?(stored: Uint8Array | undefined, value: Output | undefined): Read;
-  /** Runs the function of an update, in a codec whose output may differ from what is stored. */
-  update?(stored: Uint8Array | undefined, old: Output, change: (old: Output) => unknown): Promise<Updated<Output>>;
+  /** Runs the function of an update and encodes its result, in a codec whose output may differ from what is stored. */
+  update?(stored: Uint8Array | undefined, old: Output, change: (old: Output) => unknown): Promise<string>;
 }
 
 export interface Read {
   readonly stored: Uint8Array | undefined;
   /** The snapshot of a schema's output. */
   readonly shown?: unknown;
-}
-
-/** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
-export interface Updated<Output> {
-  readonly next: Bytes;
-  readonly written: Output;
 }
 
 export const asBytes: Codec<Bytes, Buffer> = {
@@ -71,21 +65,18 @@ export class SchemaCodec<Input, Output> implements Codec<Input, Output> {
   }
 
   async encode(value: Input, read?: Read): Promise<string> {
-    return unlessRounded(read?.stored, JSON.stringify((await this.#write(value, read?.shown)).json));
+    return unlessRounded(read?.stored, await this.#write(value, read?.shown));
   }
 
   /** Encodes a value, but leaves its defaults to withDefaults(). */
   async encodeWithoutDefaults(value: Input): Promise<string> {
     await this.#write(value);
-    return JSON.stringify((await this.#write(value, undefined, isOmitted)).json);
+    return await this.#write(value, undefined, isOmitted);
   }
 
   /** Adds the defaults to JSON, and strips nothing. Returns JSON that the schema refuses as it is. */
   withDefaults(json: string): Promise<string> {
-    return this.#write(JSON.parse(json), undefined, isPassed).then(
-      (written) => JSON.stringify(written.json),
-      () => json,
-    );
+    return this.#write(JSON.parse(json), undefined, isPassed).catch(() => json);
   }
 
   /** A schema puts the same default object into every value, so a reader gets a copy. */
@@ -106,35 +97,30 @@ export class SchemaCodec<Input, Output> implements Codec<Input, Output> {
     return { stored, shown: snapshotOf(value) };
   }
 
-  async update(
-    stored: Uint8Array | undefined,
-    old: Output,
-    change: (old: Output) => unknown,
-  ): Promise<Updated<Output>> {
+  async update(stored: Uint8Array | undefined, old: Output, change: (old: Output) => unknown): Promise<string> {
     // The function may mutate its argument, and `old` may hold a schema's constants.
     const given = copyOf(old);
     const [oldJson, read] = [stored && parseJson(stored), snapshotOf(given)];
     // An initial value has no stored form, and one that is read just as it is stored has nothing to keep.
     const origins = stored === undefined || isSame(read, oldJson) ? undefined : new Origins(oldJson, given);
     const result = await change(given);
-    const { json, output } = await (origins === undefined || result === undefined
+    const next = await (origins === undefined || result === undefined
       ? this.#write(result, stored === undefined ? read : undefined)
       : applyUpdate(this.#schema, origins, result));
-    return { next: unlessRounded(stored, JSON.stringify(json)), written: copyOf(output, { stored: json }) };
+    return unlessRounded(stored, next);
   }
 
   /** `read` is the snapshot of a value from which the program may have copied fields. */
-  async #write(value: unknown, read?: unknown, isSettled?: IsSettled): Promise<Written<Output>> {
+  async #write(value: unknown, read?: unknown, isSettled?: IsSettled): Promise<string> {
     const json = jsonFormOf('the value', value);
-    const run = await runSchema(this.#schema, json);
+    const run = await toStoredForm(this.#schema, json, isSettled);
     if (read !== undefined) await checkCopiedFields(read, json, run);
-    await toStoredForm(json, run, isSettled);
-    return { json, output: run.output };
+    return JSON.stringify(json);
   }
 }
 
-const isOmitted: IsSettled = (holder, name) => name !== undefined && !Object.hasOwn(holder, name);
-const isPassed: IsSettled = (holder, name) => name !== undefined && Object.hasOwn(holder, name);
+const isOmitted: IsSettled = (holder, name) => !Object.hasOwn(holder, name);
+const isPassed: IsSettled = (holder, name) => Object.hasOwn(holder, name);
 
 function unlessRounded(stored: Uint8Array | undefined, next: string): string {
   if (stored !== undefined) checkNotRounded(textOf(stored), next);

@@ -6,7 +6,7 @@
  */
 import { invalid } from '../../common/errors.js';
 import { copyOfJson } from '../../common/json.js';
-import type { SchemaRun } from './schema.js';
+import type { SchemaRun, Trial } from './schema.js';
 import { describePath, differences, isContainer, type Path, snapshotOf, valueAt } from './snapshots.js';
 
 /** Checks JSON that the program has made from a value that it has read. `read` is that value's snapshot. */
@@ -18,7 +18,7 @@ export async function checkCopiedFields(read: unknown, json: unknown, run: Schem
   });
   const further = copied.length === 0 ? undefined : await run.trial(JSON.parse(JSON.stringify(shown)));
   if (further === undefined || further.issues !== undefined) return;
-  await checkTransformedOnce(copied, json, shown, snapshotOf(further.value), run);
+  await checkTransformedOnce(copied, json, shown, snapshotOf(further.value), run.trial);
 }
 
 /**
@@ -30,7 +30,7 @@ export async function checkTransformedOnce(
   json: unknown,
   shown: unknown,
   further: unknown,
-  { trial }: SchemaRun,
+  trial: Trial,
 ): Promise<void> {
   const suspects = paths.filter((path) => valueAt(further, path) !== valueAt(shown, path));
   const again = suspects.length === 0 ? undefined : await trial(copyOfJson(json));

@@ -28,8 +28,8 @@ export class Merge {
   readonly edits: { readonly path: Path; readonly read: unknown; readonly holder: Container }[] = [];
   /** The unchanged strings, numbers and booleans that are read as another one than is stored. */
   readonly converted: { readonly path: Path; readonly read: unknown }[] = [];
-  /** The changed lists whose items were paired with the stored ones by their order. */
-  readonly pairedByOrder: Path[] = [];
+  /** The changed lists, with their items as they were read. */
+  readonly lists: { readonly path: Path; readonly read: unknown }[] = [];
 
   readonly #origins: Origins;
   readonly #whole: ReadonlySet<string> | undefined;
@@ -52,19 +52,19 @@ export class Merge {
   /** A stored field is not stripped, and a missing one stays missing. */
   readonly isSettled: IsSettled = (holder, name) => {
     const origin = this.#settled.get(holder);
-    if (origin === undefined || origin === 'all' || name === undefined) return origin === 'all';
+    if (origin === undefined || origin === 'all') return origin === 'all';
     const isStored = fieldOf(origin.stored, name) !== undefined;
     if (Object.hasOwn(holder, name)) return isStored;
     return !isStored && !this.#whole && fieldOf(origin.read, name) !== undefined;
   };
 
   #merge(part: unknown, known: PartOrigin | undefined, path: Path, name: string): unknown {
-    const origin = known ?? this.#origins.ofString(part, name);
-    const isUnchanged = origin !== undefined && isSame(part, origin.read);
-    const isSet = known === undefined ? !isContainer(part) : !isUnchanged && !areAlike(part, known.read);
-    if (isSet) this.changed.push(path);
+    const isKept = known !== undefined && isSame(part, known.read);
+    if (!isKept && (known === undefined ? !isContainer(part) : !areAlike(part, known.read))) this.changed.push(path);
+    const copied = isKept ? undefined : this.#origins.ofString(part, name, this.#whole === undefined);
+    const [origin, isUnchanged] = [copied ?? known, isKept || copied !== undefined];
 
-    if (isUnchanged && this.#staysAsStored(origin, name)) {
+    if (isUnchanged && origin && this.#staysAsStored(origin, name)) {
       this.#noteConverted(origin, path);
       return this.#keep(origin.stored);
     }
@@ -73,14 +73,14 @@ export class Merge {
 
     const holder = origin?.inner && areAlike(part, origin.read) ? origin : undefined;
     if (!Array.isArray(part)) return this.#mergeFields(part, holder, path);
-    if (holder?.pairing === 'impossible') throw unpaired(path);
-    if (holder?.pairing === 'by order') this.pairedByOrder.push(path);
+    if (holder?.isDoubtful) throw unpaired(path);
+    if (holder !== undefined) this.lists.push({ path, read: holder.read });
     const originOf = this.#originsIn(holder, part);
     return part.map((item, at) => this.#merge(item, originOf(String(at), item), [...path, String(at)], name) ?? null);
   }
 
-  #staysAsStored({ read, stored, inner, pairing }: PartOrigin, name: string): boolean {
-    if (this.#whole === undefined || read instanceof Opaque || pairing === 'impossible') return true;
+  #staysAsStored({ read, stored, inner, isDoubtful }: PartOrigin, name: string): boolean {
+    if (this.#whole === undefined || read instanceof Opaque || isDoubtful) return true;
     return inner === undefined && stored !== undefined && !this.#whole.has(name);
   }
 
@@ -139,7 +139,7 @@ export class Merge {
   }
 
   #keep(stored: unknown): unknown {
-    if (isContainer(stored)) this.#settled.set(stored, 'all');
+    for (const part of partsOf(stored)) if (isContainer(part)) this.#settled.set(part, 'all');
     return stored;
   }
 

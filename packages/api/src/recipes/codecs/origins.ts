@@ -4,8 +4,7 @@
  * An array's item has no lasting path, and nothing but a symbol survives a spread. So an item carries one if it differs
  * from its stored form. No other object does, because a symbol upsets code such as `new Headers(object)`.
  */
-import { isPlain } from '../../common/copy.js';
-import { type Sources, sourcesOf } from './pairing.js';
+import { sourcesOf } from './pairing.js';
 import { areAlike, type Container, fieldOf, isContainer, isSame, snapshotOf } from './snapshots.js';
 
 /** A part as it was read, and as it is stored. A computed part is not stored, and a hidden one is not read. */
@@ -14,7 +13,7 @@ export interface PartOrigin {
   readonly stored: unknown;
   /** The origins of the fields or items. Missing if the part is stored as another type than it is read. */
   inner?: Map<string, PartOrigin>;
-  pairing?: Sources['pairing'];
+  isDoubtful?: boolean | undefined;
 }
 
 const ITEM = Symbol('stored item');
@@ -23,6 +22,8 @@ export class Origins {
   readonly root: PartOrigin;
   /** The names of the stored fields that the output hides or converts. */
   readonly names: Set<string> = new Set();
+  /** Those of the names whose field is hidden, or is stored as a string. It could be a ciphertext. */
+  readonly precious: Set<string> = new Set();
   readonly #objectOf = new Map<unknown, object>();
   /** The origin of each object of the output, and of each item's mark. */
   readonly #ofObject = new Map<unknown, PartOrigin>();
@@ -45,9 +46,10 @@ export class Origins {
     return object && (this.#ofObject.get(Reflect.get(object, ITEM)) ?? this.#ofObject.get(object));
   }
 
-  /** An item that the program has built anew has no origin, but may have copied a decrypted string. */
-  ofString(part: unknown, name: string): PartOrigin | undefined {
-    return this.#ofString.get(part)?.get(name);
+  /** The program may have copied a decrypted string into a new item, or to another name. */
+  ofString(part: unknown, name: string, mayBeRenamed: boolean): PartOrigin | undefined {
+    const byName = this.#ofString.get(part);
+    return byName?.get(name) ?? (mayBeRenamed ? byName?.values().next().value : undefined);
   }
 
   /** An item has the name of its list. */
@@ -56,6 +58,7 @@ export class Origins {
     if (!areAlike(read, stored)) {
       if (stored === undefined || read === stored) return origin;
       this.names.add(name);
+      if (read === undefined || typeof stored === 'string') this.precious.add(name);
       if (typeof read === 'string') this.#ofString.set(read, (this.#ofString.get(read) ?? new Map()).set(name, origin));
       return origin;
     }
@@ -69,13 +72,15 @@ export class Origins {
       return origin;
     }
 
-    const { indexes, pairing } = sourcesOf(read, stored as unknown[]);
-    origin.pairing = pairing;
+    const { indexes, isDoubtful } = sourcesOf(read, stored as unknown[]);
+    origin.isDoubtful = isDoubtful;
     for (const [at, item] of read.entries()) {
       const traced = this.#trace(item, fieldOf(stored, String(indexes[at])), name);
       origin.inner.set(String(at), traced);
       const object = this.#objectOf.get(item);
-      if (!isPlain(object) || !Object.isExtensible(object) || !traced.inner || isSame(item, traced.stored)) continue;
+      if (object === undefined || !Object.isExtensible(object) || !traced.inner || isSame(item, traced.stored)) {
+        continue;
+      }
       // The mark is an empty object, so that a log of the item does not show its stored form.
       this.#ofObject.set(Object.assign(object, { [ITEM]: {} })[ITEM], traced);
     }

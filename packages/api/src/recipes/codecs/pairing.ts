@@ -5,8 +5,8 @@ import { describePath, fieldOf, isContainer, isSame, type Path, snapshotOf } fro
 export interface Sources {
   /** The index of the stored item behind each item of the output. */
   readonly indexes: readonly (number | undefined)[];
-  /** The order is no help if the schema has filtered out an item that cannot be told from another, different one. */
-  readonly pairing: 'by fields' | 'by order' | 'impossible';
+  /** True if the schema has filtered out an item that cannot be told from another, different one. */
+  readonly isDoubtful?: boolean;
 }
 
 /**
@@ -17,7 +17,7 @@ export function sourcesOf(output: readonly unknown[], stored: readonly unknown[]
   const inOrder = output.map((_, at) => at);
   const isComplete = output.length === stored.length;
   if (isComplete && output.every((item, at) => hasValuesOf(stored[at], item))) {
-    return { indexes: inOrder, pairing: 'by fields' };
+    return { indexes: inOrder };
   }
 
   const items = snapshotOf(output) as unknown[];
@@ -28,24 +28,23 @@ export function sourcesOf(output: readonly unknown[], stored: readonly unknown[]
   const keyOf = (item: unknown): string => names.map((name) => textAt(item, name)).join();
   const byKey = groupIndexes(stored, keyOf);
   const indexes = items.map((item) => byKey.get(keyOf(item))?.pop());
-  if (isComplete && indexes.includes(undefined)) return { indexes: inOrder, pairing: 'by order' };
+  if (isComplete && indexes.includes(undefined)) return { indexes: inOrder };
 
   const hasTwin = (at: number | undefined): boolean =>
     at !== undefined && (byKey.get(keyOf(stored[at])) ?? []).some((other) => !isSame(stored[other], stored[at]));
-  if (indexes.some(hasTwin)) return { indexes, pairing: 'impossible' };
-  return { indexes, pairing: byKey.size < stored.length ? 'by order' : 'by fields' };
+  return { indexes, isDoubtful: indexes.some(hasTwin) };
 }
 
-/** Whether an item has all strings, numbers and booleans of a stored item, and at least one. */
+/** Whether an item has each stored field unchanged that it has at all. */
 function hasValuesOf(stored: unknown, item: unknown): boolean {
   if (!isContainer(stored) || !isContainer(item)) return stored === item;
   let count = 0;
   for (const name in stored) {
-    if (typeof stored[name] === 'object' || !(name in item)) continue;
-    if (stored[name] !== item[name]) return false;
+    if (!(name in item)) continue;
+    if (!hasValuesOf(stored[name], item[name])) return false;
     count += 1;
   }
-  return count > 0;
+  return count > 0 || Object.keys(stored).length === 0;
 }
 
 /** Without a name, the item itself counts. */
@@ -66,6 +65,6 @@ export function groupIndexes<Item>(items: readonly Item[], keyOf: (item: Item) =
 export function unpaired(list: Path): StoreError {
   return invalid(
     `the schema sorts or filters ${describePath(list)} and converts its items, so they cannot be told apart: ` +
-      'give each item a field that the schema leaves as it is, such as an id, or use store.value(key).json().update()',
+      'give each item a field that the schema leaves as it is, such as an id, or change the stored JSON with store.value(key).json().update()',
   );
 }

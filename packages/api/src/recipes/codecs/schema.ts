@@ -2,7 +2,6 @@
 import type { Check } from '../../arguments/checks.js';
 import { checks } from '../../arguments/store-checks.js';
 import { invalid } from '../../common/errors.js';
-import { copyOfJson } from '../../common/json.js';
 import type { Path } from './snapshots.js';
 
 interface Issue {
@@ -35,15 +34,16 @@ export type Trial = (input: unknown) => Promise<SchemaResult<unknown>>;
 /** The first run of a schema in a call. */
 export interface SchemaRun<Output = unknown> {
   readonly output: Output;
+  readonly isAsync: boolean;
   /** Each run has its own, because a schema may be async for only some inputs. */
   readonly trial: Trial;
 }
 
-/** Rejects if the schema refuses the JSON. A schema may change its input, so it gets a copy. */
-export async function runSchema<Output>(schema: Schema<unknown, Output>, json: unknown): Promise<SchemaRun<Output>> {
-  const running = schema['~standard'].validate(copyOfJson(json));
+/** Rejects if the schema refuses the input. A schema may change its input, so pass a copy. */
+export async function runSchema<Output>(schema: Schema<unknown, Output>, input: unknown): Promise<SchemaRun<Output>> {
+  const running = schema['~standard'].validate(input);
   const isAsync = 'then' in running;
-  return { output: outputOf(isAsync ? await running : running), trial: trialOf(schema, isAsync) };
+  return { output: outputOf(isAsync ? await running : running), isAsync, trial: trialOf(schema, isAsync) };
 }
 
 export function outputOf<Output>(result: SchemaResult<Output>): Output {

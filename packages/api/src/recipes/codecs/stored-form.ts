@@ -1,178 +1,151 @@
 /**
  * A write stores the fields that the schema reads: those that the caller passes, and the schema's defaults.
  *
- * Standard Schema lists no fields, so the schema runs a second time, on proxies of the input that record the names it
- * asks for. If it asks for a missing field that its first output has, that field is a default, and the proxy supplies
- * it. So the second run also shows how the stored value will be read.
+ * A default is a missing field that the schema asks for, and that its output has. If there is one, a second run shows
+ * how the stored value will be read.
  */
 import { invalid, type StoreError } from '../../common/errors.js';
 import { copyOfJson, jsonFormOf } from '../../common/json.js';
 import { sourcesOf } from './pairing.js';
-import { pathOf, type SchemaRun } from './schema.js';
+import { pathOf, runSchema, type Schema, type SchemaRun } from './schema.js';
 import { type Container, describePath, isContainer, type Path, snapshotOf } from './snapshots.js';
+import { WatchedInput } from './watched-input.js';
 
-/** Says which parts of the JSON must stay as they are. A part without a name is a whole object or array. */
-export type IsSettled = (holder: Container, name?: string) => boolean;
+/** Whether a field of the JSON must stay as it is: present, or missing. */
+export type IsSettled = (holder: Container, name: string) => boolean;
+
+/** An object of the JSON, with the first output for it. */
+interface Place {
+  readonly object: Container;
+  readonly output: unknown;
+  /** The path in the output. */
+  readonly path: Path;
+  readonly parent: Place | undefined;
+  /** The names of its defaults. All fields of an object that is itself a default count. */
+  readonly defaults: readonly string[];
+}
 
 /**
- * Adds the defaults to parsed JSON, and removes the fields that the schema strips. `first` is the schema's run on it.
- * Rejects a default that would not be read as it was filled in.
+ * Validates parsed JSON, adds the defaults to it, and removes the fields that the schema strips. Rejects a default that
+ * would not be read as it was filled in. The output may hold proxies, so it is not for the program.
  */
-export async function toStoredForm(json: unknown, first: SchemaRun, isSettled: IsSettled = () => false): Promise<void> {
-  if (!isContainer(json)) return;
-  const watch = new Watch(isSettled);
-  const input = watch.wrap(json, first.output, []);
-  if (watch.spies.length === 0) return;
+export async function toStoredForm(
+  schema: Schema,
+  json: unknown,
+  isSettled: IsSettled = () => false,
+): Promise<SchemaRun> {
+  const first = new WatchedInput(json);
+  const run = await runSchema(schema, first.proxy).catch(() => undefined);
+  first.hasEnded = true;
+  // This run names the cause. Or the schema has only refused a proxy, as structuredClone() does, and reads all fields.
+  if (run === undefined) return await runSchema(schema, copyOfJson(json));
 
-  const second = await first.trial(input);
-  watch.isRunning = false;
-  const { spies, defaults, unserializable } = watch;
-  if (unserializable.length > 0) throw unstorable(unserializable);
-  if (second.issues !== undefined) {
-    // A schema that has got no default can only have refused a proxy, as structuredClone() does. It reads all fields.
-    if (defaults.length === 0) return;
-    const refused = second.issues.map((issue) => `${describePath(pathOf(issue))}.`);
-    const named = defaults.filter((path) => refused.some((text) => text.startsWith(`${describePath(path)}.`)));
-    throw unstorable(named.length > 0 ? named : defaults);
-  }
-
-  if (spies.some((spy) => spy.unreadNames().length > 0)) {
-    // The snapshot lists the fields of each object that the schema has passed on.
-    snapshotOf(second.value);
-    for (const spy of spies) for (const name of spy.unreadNames()) delete spy.given[name];
-  }
-  if (defaults.length === 0) return;
-  const misread = spies.flatMap((spy) => spy.misreadIn(second.value));
-  if (misread.length === 0) return;
-  const texts = new Set(misread.map(describePath));
-  const named = defaults.filter((path) => texts.has(describePath(path)));
-  throw unstorable(named.length > 0 ? named : defaults);
+  const places: Place[] = [];
+  const mayHaveDefaults = [...first.questions.values()].some(({ missing }) => missing.size > 0);
+  for (const [object, name] of first.unread(run.output)) if (!isSettled(object, name)) delete object[name];
+  if (mayHaveDefaults) fill(json, run.output, [], undefined, { first, isSettled, places });
+  if (places.some(({ defaults }) => defaults.length > 0)) await checkDefaults(json, run, first, places);
+  return run;
 }
 
-function unstorable(paths: readonly Path[]): StoreError {
-  return invalid(
-    `the default of ${paths.slice(0, 3).map(describePath).join(', ')} cannot be stored, because the value would then ` +
-      'be read differently: pass the field yourself, or let the schema accept the JSON of its default unchanged, as ' +
-      "Zod's z.coerce.date().default(…) does",
-  );
-}
-
-/** The second run's input. */
-class Watch {
-  readonly spies: Spy[] = [];
-  /** The paths of the defaults in the output. */
-  readonly defaults: Path[] = [];
-  readonly unserializable: Path[] = [];
+interface Filling {
+  readonly first: WatchedInput;
   readonly isSettled: IsSettled;
-  isRunning = true;
+  readonly places: Place[];
+}
 
-  constructor(isSettled: IsSettled) {
-    this.isSettled = isSettled;
-  }
-
-  /** Returns a copy of a part of the input. `output` is the first run's output for it, which lies at `path`. */
-  wrap(given: unknown, output: unknown, path: Path): unknown {
-    if (!isContainer(given) || this.isSettled(given)) return copyOfJson(given);
-    if (Array.isArray(given)) return this.#wrapItems(given, Array.isArray(output) ? output : [], path);
-
-    const spy = new Spy(this, given, output, path);
-    this.spies.push(spy);
-    const copy = { ...given };
-    for (const name in copy) {
-      if (typeof copy[name] === 'object') copy[name] = this.wrap(copy[name], partOf(output, name), [...path, name]);
+function fill(part: unknown, output: unknown, path: Path, parent: Place | undefined, filling: Filling): void {
+  const { first, isSettled, places } = filling;
+  if (!isContainer(part) || !isContainer(output)) return;
+  if (Array.isArray(part)) {
+    const sources = Array.isArray(output) && part.some(isContainer) ? sourcesOf(output, part).indexes : [];
+    for (const [at, source] of sources.entries()) {
+      fill(part[source ?? -1], output[at], [...path, String(at)], parent, filling);
     }
-    return new Proxy(copy, spy);
+    return;
   }
 
-  #wrapItems(given: readonly unknown[], output: readonly unknown[], path: Path): unknown[] {
-    if (!given.some(isContainer)) return [...given];
-    const { indexes } = sourcesOf(output, given);
-    const places: string[] = [];
-    for (const [at, source] of indexes.entries()) if (source !== undefined) places[source] = String(at);
-    // No output has the place of an item that the schema has filtered out.
-    return given.map((item, source) => {
-      const place = places[source] ?? 'filtered';
-      return this.wrap(item, partOf(output, place), [...path, place]);
-    });
+  const missing = first.questions.get(part)?.missing;
+  const defaults = missing
+    ? [...missing].filter((name) => isDefault(output[name]) && !isSettled(part, name))
+    : Object.keys(part);
+  const place = { object: part, output, path, parent, defaults };
+  places.push(place);
+  for (const name of missing ? defaults : []) {
+    try {
+      part[name] = jsonFormOf(name, output[name]);
+    } catch {
+      throw unstorable([describePath([...path, name])]);
+    }
+  }
+  for (const name in part) {
+    if (typeof part[name] === 'object') fill(part[name], output[name], [...path, name], place, filling);
   }
 }
 
-/** Records what the schema asks of one object of its input. */
-class Spy implements ProxyHandler<Container> {
-  readonly given: Container;
-  readonly #watch: Watch;
-  readonly #output: unknown;
-  readonly #path: Path;
-  readonly #asked = new Set<string>();
-  #isListed = false;
+/** `null` is the same at each read, and `optional().transform((text) => text ?? null)` would refuse it as input. */
+function isDefault(field: unknown): boolean {
+  return field !== undefined && field !== null && typeof field !== 'function';
+}
 
-  constructor(watch: Watch, given: Container, output: unknown, path: Path) {
-    this.#watch = watch;
-    this.given = given;
-    this.#output = output;
-    this.#path = path;
+async function checkDefaults(
+  json: unknown,
+  { trial, isAsync }: SchemaRun,
+  first: WatchedInput,
+  places: readonly Place[],
+): Promise<void> {
+  const second = new WatchedInput(json);
+  const run = await trial(second.proxy);
+  second.hasEnded = true;
+  const pathsOf = ({ path }: Place, names: readonly string[]): string[] =>
+    names.map((name) => describePath([...path, name]));
+  if (run.issues !== undefined) {
+    const refused = new Set(
+      run.issues.flatMap((issue) => pathOf(issue).map((_, at, path) => describePath(path.slice(0, at + 1)))),
+    );
+    const all = places.flatMap((place) => pathsOf(place, place.defaults));
+    throw unstorable(all.some((path) => refused.has(path)) ? all.filter((path) => refused.has(path)) : all);
   }
 
-  get(copy: Container, name: string | symbol): unknown {
-    this.#ask(copy, name);
-    return copy[name as string];
+  // A default object may have computed fields.
+  for (const [object, name] of second.unread(run.value)) if (!first.questions.has(object)) delete object[name];
+
+  const misreadOf = ({ object, output, path }: Place, names: readonly string[]): string[] => {
+    const later = path.reduce(partOf, run.value);
+    return names.filter((name) => name in object && differ(partOf(output, name), partOf(later, name), object[name]));
+  };
+
+  // Fields that change how the passed ones are read are no defaults. They belong to another branch of a union, or to
+  // the form into which the schema migrates.
+  const switched = new Set<Place | undefined>();
+  for (const place of places) {
+    const { object, defaults } = place;
+    const passed = Object.keys(object).filter((name) => !defaults.includes(name));
+    const [before, after] = [first.questions.get(object), second.questions.get(object)];
+    // Each branch reads a field once. But ArkType copies a value that lacks a default, and returns to inner objects,
+    // and Zod starts an async schema twice.
+    const copies = before?.isListed && !after?.isListed ? 1 : 0;
+    const isReadLess = (name: string): boolean =>
+      (after?.reads.get(name) ?? 0) <
+      Math.min((before?.reads.get(name) ?? 0) - copies, isAsync || isContainer(object[name]) ? 1 : Infinity);
+    if (!passed.some(isReadLess) && misreadOf(place, passed).length === 0) continue;
+    let cause = place;
+    while (cause.defaults.length === 0 && cause.parent !== undefined) cause = cause.parent;
+    switched.add(cause);
   }
-
-  has(copy: Container, name: string | symbol): boolean {
-    this.#ask(copy, name);
-    return name in copy;
+  for (const place of places) {
+    if (switched.has(place.parent)) switched.add(place);
+    if (switched.has(place)) for (const name of place.defaults) delete place.object[name];
+    const misread = misreadOf(place, place.defaults);
+    if (misread.length > 0) throw unstorable(pathsOf(place, misread));
   }
+}
 
-  getOwnPropertyDescriptor(copy: Container, name: string | symbol): PropertyDescriptor | undefined {
-    this.#ask(copy, name);
-    return Object.getOwnPropertyDescriptor(copy, name);
-  }
-
-  ownKeys(copy: Container): (string | symbol)[] {
-    this.#isListed = true;
-    return Reflect.ownKeys(copy);
-  }
-
-  /** A schema that lists an object reads all of it, and one that asks nothing of it may have passed it on. */
-  unreadNames(): readonly string[] {
-    if (this.#isListed || this.#asked.size === 0) return [];
-    return Object.keys(this.given).filter((name) => !this.#asked.has(name) && !this.#watch.isSettled(this.given, name));
-  }
-
-  /** Returns the fields that only one of the two runs has returned as they are stored. */
-  misreadIn(second: unknown): readonly Path[] {
-    const output = this.#path.reduce(partOf, second);
-    const isMisread = (name: string): boolean => {
-      const [before, after, stored] = [partOf(this.#output, name), partOf(output, name), this.given[name]];
-      return before !== after && (typeof before !== typeof after || shows(before, stored) !== shows(after, stored));
-    };
-    return Object.keys(this.given)
-      .filter(isMisread)
-      .map((name) => [...this.#path, name]);
-  }
-
-  #ask(copy: Container, name: string | symbol): void {
-    // A library looks for `then` or `constructor` in any value, to learn its type.
-    if (typeof name === 'symbol' || !this.#watch.isRunning) return;
-    const isGiven = Object.hasOwn(this.given, name);
-    if (!isGiven && name in Promise.prototype) return;
-    if (!this.#isListed) this.#asked.add(name);
-    if (isGiven || Object.hasOwn(copy, name)) return;
-
-    // `null` is the same at each read, and `optional().transform((text) => text ?? null)` would refuse it as input.
-    const filled = partOf(this.#output, name);
-    if (filled === undefined || filled === null || typeof filled === 'function') return;
-    if (this.#watch.isSettled(this.given, name) || this.#watch.unserializable.length > 0) return;
-
-    const path = [...this.#path, name];
-    this.#watch.defaults.push(path);
-    try {
-      this.given[name] = jsonFormOf(name, filled);
-    } catch {
-      return void this.#watch.unserializable.push(path);
-    }
-    copy[name] = this.#watch.wrap(this.given[name], filled, path);
-  }
+function unstorable(paths: readonly string[]): StoreError {
+  return invalid(
+    `the default of ${paths.slice(0, 3).join(', ')} cannot be stored, because the schema does not read its JSON back ` +
+      'unchanged: pass the field yourself, or fill it in after the read. A date needs a schema that also accepts text',
+  );
 }
 
 /** An output may be an instance of a class, with getters. */
@@ -180,7 +153,12 @@ function partOf(output: unknown, name: string): unknown {
   return isContainer(output) ? output[name] : undefined;
 }
 
-/** Whether an output is the stored JSON. The fields of an object do not count, because it has a spy of its own. */
+/** Two outputs that both convert a field count as equal, because the conversion may use the time or a random number. */
+function differ(one: unknown, other: unknown, stored: unknown): boolean {
+  return one !== other && (typeof one !== typeof other || shows(one, stored) !== shows(other, stored));
+}
+
+/** Whether an output is the stored JSON. The fields of an object do not count, because it has a place of its own. */
 function shows(output: unknown, stored: unknown): boolean {
   if (!isContainer(stored)) return snapshotOf(output) === stored;
   if (!Array.isArray(stored)) return isContainer(output);

@@ -159,7 +159,6 @@ test('a write keeps what its schema reads or passes on, wherever the output has 
     z.object({ config: z.unknown() }).transform(() => 0),
     z.object({ config: z.looseObject({}) }),
     z.preprocess((given) => structuredClone(given), z.object({})),
-    z.preprocess(async (given) => structuredClone(given), z.object({})),
   ]) {
     assert.deepEqual(await stored(schema, { config }), { config });
   }
@@ -195,12 +194,31 @@ test('a default that would be read differently is refused by its name', async ()
       message: /default of inner\.field cannot.*pass the field/,
     });
   }
-  // With its version, the old form would no longer be converted.
+});
+
+test('the fields of another form are no defaults', async () => {
   const migrating = z.preprocess(
     (old: { v?: number; cents: number }) => (old.v ? old : { v: 2, cents: old.cents * 100 }),
     z.object({ v: n, cents: n }),
   );
-  await assert.rejects(stored(migrating, { cents: 5 }), /default of v cannot/);
+  assert.deepEqual(await stored(migrating, { cents: 5 }), { cents: 5 });
+  const dated = z.union([
+    z.object({ v: z.literal(2), at: z.coerce.date() }),
+    z.object({ at: n }).transform(({ at }) => ({ v: 2, at: new Date(at * 1000) })),
+  ]);
+  assert.deepEqual(await stored(z.object({ dated, d: n.default(1) }), { dated: { at: 5 } }), {
+    dated: { at: 5 },
+    d: 1,
+  });
+
+  const sealed = z.object({ box: z.string() }).transform(({ box }) => ({ plain: atob(box) }));
+  const assigning = z.preprocess(
+    (given: { box: string }) => Object.assign(given, { plain: atob(given.box) }),
+    z.object({ plain: z.string() }),
+  );
+  for (const schema of [z.union([z.object({ plain: z.string() }), sealed]), assigning]) {
+    assert.deepEqual(await stored(schema, { box: 'YQ==' }), { box: 'YQ==' });
+  }
 });
 
 test('a write stores the value that a declared function has now', async () => {
@@ -271,4 +289,14 @@ test('without a schema, a Date is read as a string, and has that type', async ()
   assert.equal((await queue.get(id))?.value.ends satisfies string | undefined, text);
   const ends = await new Promise<string>((resolve) => void queue.work((job) => resolve(job.value.ends)));
   assert.equal(ends, text);
+});
+
+test('an async schema stores its defaults', async () => {
+  const checked = z.string().refine(async () => true);
+  for (const schema of [
+    z.object({ n, name: checked, key: random }),
+    z.object({ key: checked.default('a'), n, name: z.string() }),
+  ]) {
+    assert.deepEqual(await namesOf(schema, { n: 1, name: 'Ada' }), ['key', 'n', 'name']);
+  }
 });

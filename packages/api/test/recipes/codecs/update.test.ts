@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
-import { encrypt, n, random, secret, updated } from './setup.js';
+import { decrypt, encrypt, n, random, secret, updated } from './setup.js';
 
 const password = encrypt('hunter2');
 
@@ -270,4 +270,60 @@ test('update() stores no computed field beside deeply nested JSON', async () => 
   const schema = z.object({ doc: z.unknown() }).transform((given) => ({ ...given, secret: 'plain' }));
   const doc = JSON.parse(`${'['.repeat(300)}${']'.repeat(300)}`);
   assert.deepEqual(await updated(schema, { doc }, (old) => ({ ...old })), { doc });
+});
+
+test('the function removes the right item of a sorted list, or is refused', async () => {
+  const members = z
+    .array(z.object({ role: z.string(), user: z.object({ name: z.string() }) }))
+    .transform((all) => all.toReversed());
+  const list = ['Zoe', 'Ada'].map((name) => ({ role: 'member', user: { name } }));
+  assert.deepEqual(await updated(members, list, (old) => old.filter(({ user }) => user.name !== 'Ada')), [list[0]]);
+  const numbers = z.array(z.coerce.number()).transform((all) => all.toSorted((a, b) => a - b));
+  await assert.rejects(
+    updated(numbers, ['5', '1'], (old) => old.slice(1)),
+    /cannot be told apart/,
+  );
+});
+
+test('a field that the function sets stays, although its default changes with the variant', async () => {
+  const server = z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('smtp'), tls: z.boolean().default(true) }),
+    z.object({ kind: z.literal('http'), tls: z.boolean().default(false) }),
+  ]);
+  assert.deepEqual(await updated(server, { kind: 'smtp' }, () => ({ kind: 'http', tls: true })), {
+    kind: 'http',
+    tls: true,
+  });
+});
+
+test('a new or moved secret leaves the other ciphertexts alone', async () => {
+  const versioned = z
+    .object({ keyId: n.optional(), password: z.string(), token: z.string() })
+    .transform(({ keyId, ...rest }) =>
+      keyId ? { password: decrypt(rest.password), token: decrypt(rest.token) } : rest,
+    );
+  const [old, next] = [{ keyId: 1, password, token: encrypt('token') }, encrypt('new')];
+  assert.deepEqual(await updated(versioned, old, (read) => ({ ...read, password: next })), { ...old, password: next });
+
+  const rotating = z.object({ current: secret, previous: secret.optional(), hint: z.string().optional() });
+  assert.deepEqual(
+    await updated(rotating, { current: password }, (read) => ({ current: next, previous: read.current })),
+    { current: next, previous: password },
+  );
+  assert.deepEqual(await updated(rotating, { current: password }, (read) => ({ ...read, hint: read.current })), {
+    current: password,
+    hint: 'hunter2',
+  });
+});
+
+test('each field of a result may have its input type or its output type', async () => {
+  await using store = testStore();
+  const value = store.value(
+    'v',
+    z.object({ at: z.string().transform((text) => new Date(text)), size: z.string().transform(Number) }),
+  );
+  await value.put({ at: '2030-01-31', size: '1' });
+  assert.equal((await value.update((old) => ({ ...old, size: '2' }))).size, 2);
+  // @ts-expect-error A boolean is neither.
+  await assert.rejects(value.update((old) => ({ ...old, size: true })));
 });
