@@ -30,7 +30,7 @@ const ORDER: Readonly<Record<string, string>> = {
   'state-machine':
     'model bytes keyspace auth codec read write snapshot history browse state-machine.ts watch reference .',
   'etcd-files': '.',
-  api: 'common node arguments store recipes/codecs recipes recipes/channel recipes/queue recipes/schedule recipes/transact .',
+  api: 'common node arguments store recipes/codecs recipes recipes/memo recipes/channel recipes/queue recipes/schedule recipes/transact .',
   io: 'interfaces ownership system passwords disk tls virtual .',
   wal: 'format .',
   transport: 'wire tcp virtual',

@@ -1,8 +1,22 @@
-/** The keys of an adapter with `bytesMax`, which evicts the oldest of them. */
+/** The keys of a cache: without a limit, or with `bytesMax`, which evicts the oldest of them. */
 import type { Bytes, Store, StoreError } from '@quorate/api';
 import { BoundedEntries } from '@quorate/api/internal';
 import { PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { EXTENT } from './waiting-calls.js';
+
+/** Deletes the previous value if the new one is too large. It is outdated, and a cache may drop any entry. */
+export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Promise<unknown>): Promise<boolean> {
+  return writing.catch(async (error: unknown) => {
+    if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') await remove();
+    throw error;
+  });
+}
+
+export class CacheStore extends PrefixedStore {
+  protected override afterSet(key: string, writing: Promise<boolean>): Promise<boolean> {
+    return deletingIfTooLarge(writing, () => this.write(({ kv }) => kv.delete(this.prefix + key)));
+  }
+}
 
 export class BoundedStore extends PrefixedStore {
   readonly #bytesMax: number;
@@ -19,13 +33,10 @@ export class BoundedStore extends PrefixedStore {
   override set(key: string, value: Bytes, ttlMs: number = Infinity): Promise<unknown> {
     if (ttlMs <= 0) return this.delete(key);
     const send = (): Promise<boolean> =>
-      this.write((store) => this.#entriesIn(store).put(key, value, ttlOptions(ttlMs))).catch(async (error: unknown) => {
-        // The previous value is outdated, and a cache may drop any entry.
-        if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') {
-          await this.write((store) => this.#entriesIn(store).delete(key));
-        }
-        throw error;
-      });
+      deletingIfTooLarge(
+        this.write((store) => this.#entriesIn(store).put(key, value, ttlOptions(ttlMs))),
+        () => this.write((store) => this.#entriesIn(store).delete(key)),
+      );
     return this.order.write(key, { extent: EXTENT.all, value, send });
   }
 

@@ -6,6 +6,7 @@
  * is written again.
  */
 import { type Operation, op } from '@quorate/api';
+import { deletingIfTooLarge } from './bounded-store.js';
 import { type PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { EXTENT } from './waiting-calls.js';
 
@@ -44,7 +45,9 @@ export class Namespace {
     const [current, ...legacy] = this.#storeKeysOf(key);
     const send = async (previous: boolean): Promise<boolean> => {
       const put = op.put(current, value, { previous, ...ttlOptions(ttlMs) });
-      return await this.#write([put, ...legacy.map((storeKey) => op.delete(storeKey))]);
+      const deletions = legacy.map((storeKey) => op.delete(storeKey));
+      const remove = (): Promise<boolean> => this.#write([op.delete(current), ...deletions]);
+      return await deletingIfTooLarge(this.#write([put, ...deletions]), remove);
     };
     await this.#keys.order.write(this.#currentPrefix + key, { extent: EXTENT.all, value, send });
   }

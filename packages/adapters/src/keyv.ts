@@ -3,9 +3,9 @@ import type { Store, StoreError } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { checkBytesMax } from '@quorate/api/internal';
-import { BoundedStore } from './bounded-store.js';
+import { BoundedStore, CacheStore } from './bounded-store.js';
 import { Namespace } from './keyv-6.js';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
+import { ADAPTER_CHECKS, type AdapterOptions, type PrefixedStore } from './prefixed-store.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
   /** The beginning of every key. Default: `keyv/`. */
@@ -47,7 +47,7 @@ export class KeyvStore {
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
     const { prefix = 'keyv/', bytesMax } = checks.optionsOf('KeyvStore', options, OPTIONS);
-    this.#keys = bytesMax === undefined ? new PrefixedStore(store, prefix) : new BoundedStore(store, prefix, bytesMax);
+    this.#keys = bytesMax === undefined ? new CacheStore(store, prefix) : new BoundedStore(store, prefix, bytesMax);
 
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
@@ -83,13 +83,12 @@ export class KeyvStore {
     try {
       await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
     } catch (error) {
-      // Keyv swallows the error. Without `bytesMax`, the old value stays, because Keyv may be its only storage.
+      // Keyv swallows the error.
       if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large' && !this.#hasWarnedOfSize) {
         this.#hasWarnedOfSize = true;
         // The warning omits the key, which may be a session id.
         const problem = `a value is too large to store (${Buffer.byteLength(value)} bytes)`;
-        const fate = this.#keys instanceof BoundedStore ? 'was deleted' : 'remains';
-        process.emitWarning(`${problem}, so any previous value ${fate}: compress or split the new value`, {
+        process.emitWarning(`${problem}, so any previous value was deleted: compress or split the new value`, {
           code: 'QUORATE_KEYV',
         });
       }

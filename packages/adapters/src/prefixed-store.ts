@@ -114,8 +114,13 @@ export class PrefixedStore {
     // The caller may reuse its bytes while the write waits.
     const value = typeof given === 'string' ? given : checks.bytes('value', given);
     const put: WriteAttempt<Created> = ({ kv }) => kv.put(this.prefix + key, value, ttlOptions(ttlMs));
-    const send = async (): Promise<boolean> => !(await sendTo(await this.store, put, repeat)).result.created;
-    return this.order.write(key, { extent: EXTENT.all, value, send });
+    const write = async (): Promise<boolean> => !(await sendTo(await this.store, put, repeat)).result.created;
+    return this.order.write(key, { extent: EXTENT.all, value, send: () => this.afterSet(key, write()) });
+  }
+
+  /** Lets a subclass act on a write's failure before the key's next write is sent. */
+  protected afterSet(_key: string, writing: Promise<boolean>): Promise<boolean> {
+    return writing;
   }
 
   delete(key: string): Promise<boolean> {

@@ -57,12 +57,23 @@ export function testMemos(opened: () => Opened): void {
     for (const found of await store.kv.getMany(own)) assert.equal(String(found?.value), 'mine');
   });
 
-  test('a memo refuses a value that is too large or not JSON, and writes nothing', async () => {
+  test('after clear(), no process gets an older value', async () => {
+    const [here, there] = memosAt('app/memo/cleared/');
+    await here.get('tea', () => 'old');
+    await there.get('coffee', () => here.clear().then(() => 'old'));
+    assert.deepEqual(await Promise.all(['tea', 'coffee'].map((key) => there.get(key, () => 'new'))), ['new', 'new']);
+  });
+
+  test('concurrent misses of a memo with ttlMs are all stored', async () => {
+    const keys = Array.from({ length: 80 }, (_, at) => String(at));
+    const memo = opened().store.memo('app/memo/burst/', { ...OPTIONS, bytesMax: 2 ** 22, ttlMs: 600_000 });
+    await Promise.all(keys.map((key) => memo.get(key, () => key)));
+    assert.deepEqual(await Promise.all(keys.map((key) => memo.get(key, () => 'miss'))), keys);
+  });
+
+  test('a memo returns a value that is too large, refuses one that is not JSON, and writes neither', async () => {
     const [memo] = memosAt('app/memo/wrong/');
-    await assert.rejects(
-      memo.get('a', () => 'x'.repeat(40_000)),
-      { kind: 'invalid', message: /too large.*bytesMax/ },
-    );
+    assert.equal(await memo.get('a', () => 'x'.repeat(40_000)), 'x'.repeat(40_000));
     await assert.rejects(
       memo.get('a', () => undefined),
       { kind: 'invalid', message: /undefined/ },

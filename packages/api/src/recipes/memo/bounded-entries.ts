@@ -4,28 +4,33 @@
  * New keys go into one of two halves. When that half is full, the other is emptied and takes its turn. Each write adds
  * its size to a bounded counter in the same transaction, so no crash or lost response can make the count too low.
  *
- *     PREFIX#memo/turn             its version counts the turns
+ *     PREFIX#memo/turn             its version counts the turns. Its value is the date at which the turn ends, if any
  *     PREFIX#memo/bytes            the bytes written in this turn
  *     PREFIX#memo/HALF/value/KEY   an entry, in the half 0 or 1
  *     PREFIX#memo/HALF/gone/KEY    a tombstone, which stops loads that began before the entry's deletion
+ *
+ * In a memo with `ttlMs`, all these keys expire, so that a memo for each user leaves nothing behind. Each turn then
+ * ends after a *period*, and its two keys last for two periods. So they expire only after a period without any write.
  */
-import type { CallOptions } from '../arguments/call-options.js';
-import type { Check } from '../arguments/checks.js';
-import { checks } from '../arguments/store-checks.js';
-import type { Bytes } from '../arguments/values.js';
-import { StoreError } from '../common/errors.js';
-import { withFallback } from '../common/fallback.js';
-import { octets } from '../common/octets.js';
-import { warnOfMistake } from '../common/warnings.js';
-import type { Condition, KeyValue, Operation, TxnResult } from '../store/backend.js';
-import { BasicStore } from '../store/basic-store.js';
-import { isOutOfBounds } from '../store/bounded-increments.js';
-import type { Kv } from '../store/kv.js';
-import { op, when } from '../store/operations.js';
-import type { Transaction } from '../store/writes.js';
-import { commit } from './reserve.js';
-import { firstKeyValueOf } from './results.js';
-import { usageOf } from './usage.js';
+import type { CallOptions } from '../../arguments/call-options.js';
+import { type Check, TTL_MS_MAX } from '../../arguments/checks.js';
+import { checks } from '../../arguments/store-checks.js';
+import { type Bytes, textOf } from '../../arguments/values.js';
+import { shareDeadline } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import { withFallback } from '../../common/fallback.js';
+import { octets } from '../../common/octets.js';
+import { warnOfMistake } from '../../common/warnings.js';
+import { WriteBatcher } from '../../common/write-batcher.js';
+import type { KeyValue, Operation, TxnResult } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { isOutOfBounds } from '../../store/bounded-increments.js';
+import type { Kv } from '../../store/kv.js';
+import { op, when } from '../../store/operations.js';
+import type { Transaction } from '../../store/writes.js';
+import { commit } from '../reserve.js';
+import { usageOf } from '../usage.js';
+import { type Found, readKeys } from './key-reads.js';
 
 /** Upper bound on the bytes that the quota counts for a key and its lease, beyond the key and the value. */
 const ENTRY_OVERHEAD_BYTES = 512;
@@ -39,6 +44,14 @@ const USED_SHARE_MAX = 0.9;
 /** The store's size is read again after this time, or after this share of the quota was written. */
 const USAGE_AGE_MS_MAX = 1_000;
 const USAGE_WRITTEN_SHARE_MAX = 1 / 64;
+/** Most entries in one write. etcd allows 128 operations. */
+const BATCH_MAX = 31;
+/** A larger entry gets a write of its own. */
+const BATCHED_BYTES_MAX = 16 * 1024;
+/** Lifetime of a tombstone in a memo with `ttlMs`. A period is longer than `ttlMs` by this time. */
+export const TOMBSTONE_MS: number = 12 * 3_600_000;
+/** Milliseconds for which a store keeps the object of a name. */
+const INSTANCE_MS = 60_000;
 
 export const checkBytesMax: Check<number> = checks.integer(MEMO_BYTES_MIN);
 
@@ -56,14 +69,22 @@ export function isUndeleted(before: Deletions, after: Deletions): boolean {
 
 interface Lookup {
   readonly stored?: Buffer | undefined;
-  readonly deletions?: Deletions;
+  readonly deletions: Deletions;
 }
 
-type Found = readonly (KeyValue | undefined)[];
+/** Writes that count towards a turn's bytes. */
+interface Addition {
+  readonly bytes: number;
+  /** The `ttlMs` of the memo. */
+  readonly ttlMs?: number | undefined;
+  readonly writesIn: (turn: number) => readonly Operation[];
+}
+
 type Send = (transaction: Transaction) => Promise<TxnResult>;
 
 /** A program may call `store.memo()` for each request, and the writes in flight must still be counted together. */
-const INSTANCES = new WeakMap<BasicStore, Map<string, BoundedEntries>>();
+const INSTANCES = new WeakMap<BasicStore, { readonly byId: Map<string, BoundedEntries>; readonly untilMs: number }>();
+const WARNED = new WeakSet<BasicStore>();
 
 export class BoundedEntries {
   readonly #store: BasicStore;
@@ -74,19 +95,25 @@ export class BoundedEntries {
   readonly #halfBytes: number;
   /** The reads that are about to be sent. */
   readonly #lookups = new Map<string, Promise<Lookup>>();
+  readonly #writer: WriteBatcher<Addition, void>;
   /** The latest turn that this object has seen. Each write checks it. */
   #turn = 0;
+  /** The date at which that turn ends, in milliseconds since 1970. */
+  #turnEndMs = Infinity;
   /** The bytes that may still be added to the store, as of the latest read of its size. */
   #room: { readonly bytes: Promise<number>; readonly untilMs: number; writtenBytes: number } | undefined;
   #quotaBytes = Infinity;
   #bytesInFlight = 0;
-  #hasWarned = false;
 
   static of(store: BasicStore, prefix: string, bytesMax: number): BoundedEntries {
     const id = `${bytesMax} ${prefix}`;
-    const instances = INSTANCES.get(store) ?? new Map<string, BoundedEntries>();
-    const entries = instances.get(id) ?? new BoundedEntries(store, prefix, bytesMax);
-    INSTANCES.set(store, instances.set(id, entries));
+    let known = INSTANCES.get(store);
+    const entries = known?.byId.get(id) ?? new BoundedEntries(store, prefix, bytesMax);
+    if (known === undefined || store.clock.nowMs() >= known.untilMs) {
+      known = { byId: new Map(), untilMs: store.clock.nowMs() + INSTANCE_MS };
+      INSTANCES.set(store, known);
+    }
+    known.byId.set(id, entries);
     return entries;
   }
 
@@ -97,6 +124,7 @@ export class BoundedEntries {
     this.#turnKey = `${this.#root}turn`;
     this.#bytesKey = `${this.#root}bytes`;
     this.#halfBytes = Math.floor(bytesMax / 2) - this.#sizeOf('', '');
+    this.#writer = new WriteBatcher((additions) => this.#addAll(additions), BATCH_MAX, store.draining);
   }
 
   async get(key: string, reads: Pick<Kv, 'getMany'>): Promise<Buffer | undefined> {
@@ -104,7 +132,7 @@ export class BoundedEntries {
   }
 
   /**
-   * Reads an entry, or the key's deletions if there is none. The calls of one tick share a request. A later call must
+   * Reads an entry, and the key's deletions. The calls of one tick share a request. A later call must
    * not share it, because the request may have passed a deletion that has been acknowledged since.
    */
   lookUp(key: string, deadlineMs: number): Promise<Lookup> {
@@ -120,21 +148,11 @@ export class BoundedEntries {
   }
 
   async #lookUp(key: string, deadlineMs: number): Promise<Lookup> {
-    const entries = this.#inBothHalves('value', key);
-    const { succeeded: isMiss, results } = await BasicStore.backendOf(this.#store).txn(
-      {
-        compare: entries.map((entry) => when.absent(entry)),
-        success: this.#deletionKeys(key).map((name) => op.get(name)),
-        failure: entries.map((entry) => op.get(entry)),
-      },
-      { deadlineMs },
-    );
-    const found = results.map(firstKeyValueOf);
-    return isMiss ? { deletions: this.#deletionsIn(found) } : { stored: this.#valueIn(found) };
-  }
-
-  async deletionsOf(key: string, call: CallOptions): Promise<Deletions> {
-    return this.#deletionsIn(await this.#store.kv.getMany(this.#deletionKeys(key), call));
+    const keys = [this.#turnKey, ...this.#inBothHalves('value', key), ...this.#inBothHalves('gone', key)];
+    const [turn, one, other, ...gone] = await readKeys(this.#store, keys, deadlineMs);
+    this.#learn(turn);
+    const revision = Math.max(...gone.map((tombstone) => tombstone?.modRevision ?? 0));
+    return { stored: this.#valueIn([one, other]), deletions: { turn: this.#turn, revision } };
   }
 
   #valueIn([one, other]: Found): Buffer | undefined {
@@ -144,17 +162,13 @@ export class BoundedEntries {
     return entry?.value;
   }
 
-  #deletionKeys(key: string): string[] {
-    return [this.#turnKey, ...this.#inBothHalves('gone', key)];
-  }
-
-  #deletionsIn([turn, ...gone]: Found): Deletions {
+  #learn(turn: KeyValue | undefined): void {
     this.#turn = turn?.version ?? 0;
-    return { turn: this.#turn, revision: Math.max(...gone.map((tombstone) => tombstone?.modRevision ?? 0)) };
+    this.#turnEndMs = (turn && Number(textOf(turn.value))) || Infinity;
   }
 
   /** Returns the bytes that an entry counts as, and throws if it can never be stored. */
-  checkSize(key: string, value: Bytes): number {
+  #checkSize(key: string, value: Bytes): number {
     const bytes = this.#sizeOf(key, value);
     if (bytes <= this.#halfBytes) return bytes;
     const message =
@@ -163,33 +177,53 @@ export class BoundedEntries {
     throw new StoreError('request-too-large', 'invalid', message);
   }
 
-  /**
-   * Stores an entry, and resolves with whether it replaced one. With `since`, a deletion after that read prevents the
-   * write. If the store has little room, the entry is evicted at once.
-   */
-  async put(
+  /** Stores an entry, and resolves with whether it replaced one. With little room, it is evicted at once. */
+  async put(key: string, value: Bytes, ttl: { readonly ttlMs?: number | undefined }): Promise<boolean> {
+    const writesIn = (turn: number): Operation[] => [
+      op.range({ key: this.#keyOf(turn, 'value', key), countOnly: true }),
+      ...this.#writesOf(turn, key, value, ttl.ttlMs),
+    ];
+    const written = await this.#ifRoom(key, value, (bytes) => this.#add({ bytes, writesIn }, this.#send));
+    return written === undefined ? await this.delete(key) : hasFound(written);
+  }
+
+  /** Stores a memo's entry, unless the key was deleted after the read `since`, or the store has little room. */
+  async putLoaded(key: string, value: Bytes, ttlMs: number | undefined, since: Deletions): Promise<void> {
+    const undeleted = this.#inBothHalves('gone', key).map((gone) => when.modRevision(gone, '<', since.revision + 1));
+    // An entry that a deletion has stopped still counts, which can only make the count too high.
+    const writesIn = (turn: number): Operation[] =>
+      isUndeleted(since, { ...since, turn }) ? [op.txn(undeleted, this.#writesOf(turn, key, value, ttlMs))] : [];
+    await this.#ifRoom<unknown>(key, value, (bytes) => {
+      // A whole batch must be a small part of a half, or the half would end early.
+      const isSmall = bytes <= Math.min(BATCHED_BYTES_MAX, this.#turnBytesMax / (8 * BATCH_MAX));
+      const addition = { bytes, ttlMs, writesIn };
+      return isSmall ? this.#writer.add(addition, key) : this.#add(addition, this.#send);
+    });
+  }
+
+  #writesOf(turn: number, key: string, value: Bytes, ttlMs: number | undefined): Operation[] {
+    return [op.delete(this.#keyOf(turn + 1, 'value', key)), op.put(this.#keyOf(turn, 'value', key), value, { ttlMs })];
+  }
+
+  async #ifRoom<Result>(
     key: string,
     value: Bytes,
-    ttl: { readonly ttlMs?: number | undefined },
-    since?: Deletions,
-  ): Promise<boolean> {
-    const bytes = this.checkSize(key, value);
+    write: (bytes: number) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    const bytes = this.#checkSize(key, value);
     const inFlight = (this.#bytesInFlight += bytes);
     try {
-      const fits = inFlight <= (await this.#roomFor(bytes)) && bytes <= this.#turnBytesMax;
-      if (!fits) return since === undefined && (await this.delete(key));
-
-      const tombstones = this.#inBothHalves('gone', key);
-      const undeleted = since ? tombstones.map((gone) => when.modRevision(gone, '<', since.revision + 1)) : [];
-      const written = await this.#add(bytes, undeleted, this.#send, (turn) => {
-        if (since !== undefined && !isUndeleted(since, { ...since, turn })) return undefined;
-        const [here, there] = [this.#keyOf(turn, 'value', key), this.#keyOf(turn + 1, 'value', key)];
-        return [op.range({ key: here, countOnly: true }), op.delete(there), op.put(here, value, ttl)];
-      });
-      return hasFound(written);
+      return inFlight <= (await this.#roomFor(bytes)) && bytes <= this.#turnBytesMax ? await write(bytes) : undefined;
     } finally {
       this.#bytesInFlight -= bytes;
     }
+  }
+
+  async #addAll(additions: readonly Addition[]): Promise<void[]> {
+    const bytes = additions.reduce((sum, addition) => sum + addition.bytes, 0);
+    const writesIn = (turn: number): Operation[] => additions.flatMap((addition) => addition.writesIn(turn));
+    await this.#add({ bytes, ttlMs: additions[0]?.ttlMs, writesIn }, this.#send);
+    return [];
   }
 
   /** Deletes an entry, and resolves with whether it existed. */
@@ -198,23 +232,35 @@ export class BoundedEntries {
   }
 
   /** Deletes an entry, and leaves a tombstone. */
-  async invalidate(key: string, call: CallOptions): Promise<void> {
-    const bytes = this.checkSize(key, '');
+  async invalidate(key: string, ttlMs: number | undefined, call: CallOptions): Promise<void> {
+    const bytes = this.#checkSize(key, '');
     // Tombstones take room too, so a program that only deletes must also start evictions.
     void this.#roomFor(bytes);
-    const writes = (turn: number): Operation[] => [
+    const writesIn = (turn: number): Operation[] => [
       ...this.#deletionOf(key),
-      op.put(this.#keyOf(turn, 'gone', key), ''),
+      op.put(this.#keyOf(turn, 'gone', key), '', { ttlMs: ttlMs && TOMBSTONE_MS }),
     ];
     try {
       await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
-        this.#add(bytes, [], (transaction) => this.#sendEvenIfFull(transaction, bounds), writes),
+        this.#add({ bytes, ttlMs, writesIn }, (transaction) => this.#sendEvenIfFull(transaction, bounds)),
       );
     } catch (error) {
       // A full etcd takes no tombstone. The call must fail, but the old value need not stay.
       if (error instanceof StoreError && error.code === 'no-space') await this.delete(key, call);
       throw error;
     }
+  }
+
+  /**
+   * Deletes all entries, and stops all loads that have begun. Such a load may still be stored during the next turn,
+   * whose half the third turn empties.
+   */
+  async invalidateAll(ttlMs: number | undefined, call: CallOptions): Promise<void> {
+    await withFallback(BasicStore.backendOf(this.#store), call, async (bounds) => {
+      const remaining = shareDeadline(this.#store.clock, bounds);
+      const send: Send = (transaction) => this.#sendEvenIfFull(transaction, remaining());
+      for (let turns = 0; turns < 3; ) if (await this.#endTurn(ttlMs, send)) turns += 1;
+    });
   }
 
   /** Deletes the entries whose keys begin with `start`. */
@@ -233,36 +279,36 @@ export class BoundedEntries {
     }
   }
 
-  /** Counts `bytes` and runs the writes in a half that has room, unless a condition is false or there are no writes. */
-  async #add(
-    bytes: number,
-    conditions: readonly Condition[],
-    send: Send,
-    writesIn: (turn: number) => readonly Operation[] | undefined,
-  ): Promise<Pick<TxnResult, 'results'>> {
+  /** Counts the bytes, and runs the writes in a half that has room. */
+  async #add({ bytes, ttlMs, writesIn }: Addition, send: Send): Promise<Pick<TxnResult, 'results'>> {
     const count = op.increment(this.#bytesKey, { by: bytes, max: Math.max(bytes, this.#turnBytesMax) });
     for (;;) {
       const turn = this.#turn;
       const writes = writesIn(turn);
-      if (writes === undefined) return { results: [] };
+      if (writes.length === 0) return { results: [] };
+      // The counter of the very first turn would never expire.
+      const isOver = this.#store.clock.dateMs() >= this.#turnEndMs || (turn === 0 && ttlMs !== undefined);
       try {
-        const result = await this.#inTurn(turn, [op.txn(conditions, [count, ...writes])], send);
-        if (result.succeeded) return result;
+        const result = isOver ? undefined : await this.#inTurn(turn, [count, ...writes], send);
+        if (result?.succeeded) return result;
+        if (result !== undefined) continue;
       } catch (error) {
         if (!isOutOfBounds(error)) throw error;
-        await this.#endTurn(turn, send);
       }
+      await this.#endTurn(ttlMs, send, turn);
     }
   }
 
-  async #endTurn(turn: number, send: Send): Promise<void> {
+  /** Returns false if another write has ended the turn. */
+  async #endTurn(entryTtlMs: number | undefined, send: Send, turn: number = this.#turn): Promise<boolean> {
+    const periodMs = (entryTtlMs ?? Infinity) + TOMBSTONE_MS;
+    const endMs = 2 * periodMs <= TTL_MS_MAX ? Math.ceil(this.#store.clock.dateMs() + periodMs) : Infinity;
+    const [date, ttl] = endMs === Infinity ? ['', {}] : [String(endMs), { ttlMs: 2 * periodMs }];
     const evict = op.delete({ prefix: `${this.#root}${(turn + 1) % 2}/` });
-    const { succeeded } = await this.#inTurn(
-      turn,
-      [evict, op.put(this.#bytesKey, '0'), op.put(this.#turnKey, '')],
-      send,
-    );
-    if (succeeded) this.#turn = turn + 1;
+    const writes = [evict, op.put(this.#bytesKey, '0', ttl), op.put(this.#turnKey, date, ttl)];
+    const { succeeded } = await this.#inTurn(turn, writes, send);
+    if (succeeded) [this.#turn, this.#turnEndMs] = [turn + 1, endMs];
+    return succeeded;
   }
 
   /** Runs the operations if `turn` is the present turn, and otherwise learns that turn. */
@@ -270,7 +316,7 @@ export class BoundedEntries {
     const compare = [when.version(this.#turnKey, '=', turn)];
     const result = await send({ compare, success, failure: [op.get(this.#turnKey)] });
     const [read] = result.results;
-    if (!result.succeeded && read?.kind === 'range') this.#turn = read.keyValues[0]?.version ?? 0;
+    if (!result.succeeded && read?.kind === 'range') this.#learn(read.keyValues[0]);
     return result;
   }
 
@@ -303,14 +349,14 @@ export class BoundedEntries {
     this.#quotaBytes = quotaBytes;
     if (liveBytes <= LIVE_SHARE_MAX * quotaBytes) return USED_SHARE_MAX * quotaBytes - usedBytes;
 
-    if (!this.#hasWarned) {
+    if (!WARNED.has(this.#store)) {
       const problem = `the store's data takes over ${100 * LIVE_SHARE_MAX} % of its quota`;
       warnOfMistake('QUORATE_MEMO', `${problem}, so the cache ${this.#prefix} evicts its entries: raise the quota`);
     }
-    this.#hasWarned = true;
+    WARNED.add(this.#store);
     const evict = async (): Promise<void> => {
       const { count } = await this.#store.kv.range({ from: `${this.#root}0`, to: `${this.#root}2`, countOnly: true });
-      if (count > 0) await this.#endTurn(this.#turn, (transaction) => this.#sendEvenIfFull(transaction));
+      if (count > 0) await this.#endTurn(undefined, (transaction) => this.#sendEvenIfFull(transaction));
     };
     // The next read of the size repeats a failed eviction.
     await evict().catch(() => {});

@@ -1,0 +1,106 @@
+/** Tests the loads and requests that the calls of a memo share, and the keys that it leaves. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Store } from '@quorate/api';
+import { testStore } from '@quorate/member/test-store';
+import { sleep } from './memo-setup.js';
+
+const OPTIONS = { bytesMax: 2 ** 24 };
+const HOUR_MS = 3_600_000;
+const KEYS = Array.from({ length: 200 }, (_, at) => `key ${at}`);
+
+test('a burst of hits loads nothing while the store keeps responding, and shares requests', async (t) => {
+  const store = testStore();
+  const memo = store.memo('m/', OPTIONS);
+  await Promise.all(KEYS.map((key) => memo.get(key, () => 'cached')));
+  assert.ok((await store.kv.put('end', '')).revision < 20);
+
+  // The requests take their turns, and the last one ends long after the deadline.
+  const [getMany, startMs] = [store.kv.getMany.bind(store.kv), store.clock.nowMs()];
+  let requests = 0;
+  t.mock.method(store.kv, 'getMany', (...given: Parameters<typeof getMany>) =>
+    sleep(store, 300 * ++requests).then(() => getMany(...given)),
+  );
+  const getting = Promise.all(KEYS.map((key) => memo.get(key, () => 'loaded'))).then((values) => [
+    new Set(values),
+    store.clock.nowMs() - startMs > 2_000,
+  ]);
+  await store.clock.advance(10_000);
+  assert.deepEqual([await getting, requests < 12], [[new Set(['cached']), true], true]);
+});
+
+test('a call gets only the error of its own load', async () => {
+  const store = testStore();
+  const memo = store.memo('m/', OPTIONS);
+  let loads = 0;
+  const load = async (): Promise<number> => {
+    const own = ++loads;
+    await sleep(store, 1_000);
+    return own === 1 ? Promise.reject(new Error('aborted')) : own;
+  };
+  const ends = Promise.all([1, 2, 3].map(() => memo.get('a', load).catch(String)));
+  await store.clock.advance(5_000);
+  assert.deepEqual([await ends, loads], [['Error: aborted', 2, 2], 2]);
+});
+
+test('a call inside the load of its own key ends, and the calls of a slow load get its result', async () => {
+  const store = testStore();
+  const memo = store.memo('m/', OPTIONS);
+  const nested = memo.get('a', () => memo.get('a', () => 'inner'));
+  let loads = 0;
+  const slow = Promise.all(
+    [1, 2, 3, 4].map(() => memo.get('b', () => (++loads, sleep(store, 45_000)).then(() => 'slow'))),
+  );
+  await store.clock.advance(46_000);
+  assert.deepEqual([await nested, await slow, loads], ['inner', ['slow', 'slow', 'slow', 'slow'], 2]);
+});
+
+test('clear() also stops a load that is stored between its turns', async (t) => {
+  for (const turnsBefore of [0, 1, 2]) {
+    const store = testStore();
+    const [admin, web] = [store.memo('m/', OPTIONS), store.another().memo('m/', OPTIONS)];
+    let finish: (() => void) | undefined;
+    const slow = web.get('a', () => new Promise((resolve) => (finish = () => resolve('old'))));
+    await store.clock.advance(10);
+    const backend = Store.backendOf(store);
+    const txn = backend.txn.bind(backend);
+    const late = async (...given: Parameters<typeof txn>): ReturnType<typeof txn> => {
+      finish?.();
+      await slow;
+      return await txn(...given);
+    };
+    t.mock.method(backend, 'txn').mock.mockImplementationOnce(late, turnsBefore);
+    await admin.clear();
+    assert.equal(await web.get('a', () => 'new'), 'new');
+  }
+});
+
+test('a memo with ttlMs keeps its keys while it is written, and then leaves none', async () => {
+  const store = testStore();
+  const memo = store.memo('m/', { ...OPTIONS, ttlMs: 7 * HOUR_MS });
+  let turn = 0;
+  for (let step = 0; step < 20; step += 1) {
+    await memo.get(`key ${step}`, () => step);
+    await memo.delete('other');
+    await store.clock.advance(6 * HOUR_MS);
+    assert.equal(await memo.get(`key ${step}`, () => -1), step);
+    const { version = 0 } = (await store.kv.get('m/#memo/turn')) ?? {};
+    assert.ok(version >= Math.max(turn, 1));
+    turn = version;
+  }
+  await store.clock.advance(38 * HOUR_MS);
+  assert.equal((await store.kv.range({ prefix: 'm/' })).count, 0);
+});
+
+test('a load that may outlast the tombstone of a deletion is not stored', async () => {
+  const store = testStore();
+  const memo = store.memo('m/', { ...OPTIONS, ttlMs: 100 * HOUR_MS });
+  const slow = memo.get('a', () =>
+    memo
+      .delete('a')
+      .then(() => sleep(store, 13 * HOUR_MS))
+      .then(() => 'old'),
+  );
+  await store.clock.advance(14 * HOUR_MS);
+  assert.deepEqual([await slow, await memo.get('a', () => 'new')], ['old', 'new']);
+});
