@@ -46,3 +46,14 @@ test('a schedule keeps no parsed pattern between its runs', (t) => {
   assert.equal(nextTime(NOW_MS + 3_600_000), NOW_MS + 25 * 3_600_000);
   assert.equal(new Set(mock.calls.map((call) => call.this)).size, mock.callCount());
 });
+
+test('each time of a list runs once in the nights in which summer time begins and ends', () => {
+  const nextTime = parseCron('30 2,14 * * *', 'Europe/Berlin');
+  for (const times of [
+    ['2030-03-30T13:30', '2030-03-31T01:00', '2030-03-31T12:30'],
+    ['2030-10-26T12:30', '2030-10-27T00:30', '2030-10-27T13:30'],
+  ]) {
+    const dates = times.map((time) => Date.parse(`${time}Z`));
+    assert.deepEqual(dates.slice(0, -1).map(nextTime), dates.slice(1));
+  }
+});

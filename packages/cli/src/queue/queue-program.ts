@@ -11,6 +11,7 @@ export function addQueues(program: Command, io: CliIo): void {
   const queue = program.command('queue').description('Inspect and manage job queues.');
   addReports(queue, io);
   addJobChanges(queue, io);
+  addRepeatChanges(queue, io);
   addQueueChanges(queue, io);
 }
 
@@ -65,6 +66,13 @@ function addReports(queue: Command, io: CliIo): void {
   clientCommand(queue, 'repeats', 'List the repeats of a queue, which add a job at each time of a cron pattern.')
     .argument('<queue>')
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).repeats(io, name, options));
+
+  clientCommand(queue, 'get-repeat', 'Show one repeat.')
+    .argument('<queue>')
+    .argument('<id>')
+    .action(async (name: string, id: string, options: ClientFlags) =>
+      (await import('./reports.js')).getRepeat(io, name, id, options),
+    );
 }
 
 function addJobChanges(queue: Command, io: CliIo): void {
@@ -120,13 +128,22 @@ function addJobChanges(queue: Command, io: CliIo): void {
     'quorate queue remove mail --all failed',
     'quorate queue remove webhooks --all waiting --group shop-7',
   );
+}
 
-  clientCommand(queue, 'remove-repeat', 'Delete a repeat. The jobs that it has added stay.')
-    .argument('<queue>')
-    .argument('<id>')
-    .action(async (name: string, id: string, options: ClientFlags) =>
-      (await import('./changes.js')).removeRepeat(io, name, id, options),
-    );
+function addRepeatChanges(queue: Command, io: CliIo): void {
+  const descriptions = [
+    ['pause', 'Make a repeat skip its times until it is resumed.'],
+    ['resume', 'Let a paused repeat go on with its next planned time.'],
+    ['remove', 'Delete a repeat. The jobs that it has added stay.'],
+  ] as const;
+  for (const [change, description] of descriptions) {
+    clientCommand(queue, `${change}-repeat`, description)
+      .argument('<queue>')
+      .argument('<id>')
+      .action(async (name: string, id: string, options: ClientFlags) =>
+        (await import('./changes.js')).changeRepeat(io, change, name, id, options),
+      );
+  }
 }
 
 function addQueueChanges(queue: Command, io: CliIo): void {

@@ -1,6 +1,6 @@
 /**
- * `quorate queue list`, `show`, `jobs`, `get` and `repeats`. All stored text goes through table(), which escapes
- * control characters.
+ * `quorate queue list`, `show`, `jobs`, `get`, `repeats` and `get-repeat`. All stored text goes through table(), which
+ * escapes control characters.
  */
 
 import { isAgeSampled } from '@quorate/api/internal';
@@ -10,6 +10,7 @@ import {
   type QueueCounts,
   type QueuedJob,
   type QueueWorker,
+  type Repeat,
   StoreError,
 } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
@@ -138,16 +139,31 @@ export async function repeats(io: CliIo, name: string, options: ClientFlags): Pr
     await requireQueue(store, name);
     return (await store.queue(name).repeats()).map(withPrintableJson);
   });
-  const rows = found.map(({ id, pattern, timeZone, nextAt, lastAt, value }) => [
+  print(io, options, found, found.length === 0 ? 'no repeats\n' : tableOfRepeats(found));
+}
+
+export async function getRepeat(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
+  const found = await withStore(io, options, (store) => store.queue(name).getRepeat(id));
+  if (found === undefined) throw noRepeat(name, id);
+  const repeat = withPrintableJson(found);
+  print(io, options, repeat, tableOfRepeats([repeat]));
+}
+
+export function noRepeat(name: string, id: string): CliFailure {
+  return new CliFailure(EXIT.notFound, printable(`queue ${name} has no repeat with ID ${id}`));
+}
+
+function tableOfRepeats(found: readonly Repeat<unknown>[]): string {
+  const rows = found.map(({ id, pattern, timeZone, nextAt, lastAt, paused, value }) => [
     id,
     pattern,
     timeZone,
-    formatUtcTime(nextAt),
+    paused ? 'paused' : formatUtcTime(nextAt),
     formatUtcTime(lastAt),
     ...cellsOf(JSON.stringify(value)),
   ]);
   const head = ['ID', 'PATTERN', 'TIME ZONE', 'NEXT', 'LAST', 'VALUE'];
-  print(io, options, found, rows.length === 0 ? 'no repeats\n' : tableWithOptionalColumns(head, [], rows));
+  return tableWithOptionalColumns(head, [], rows);
 }
 
 /** Fails for a name that nothing uses, which is most likely misspelt. The costly counts come last. */

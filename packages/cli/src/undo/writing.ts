@@ -2,7 +2,7 @@
  * Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key.
  */
 
-import { delayPutOf } from '@quorate/api/internal';
+import { delayPutOf, listQueuesOf } from '@quorate/api/internal';
 import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
@@ -69,6 +69,7 @@ export async function write(store: ClientStore, unwritten: PendingWrites, listen
     const refused = await commitConditionally(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
     // An attempt whose response was lost may have written the key.
     const conflicts = await commitConditionally(store, refused, (one) => op.txn([isDone(one)], []));
+    await listQueuesOf(store, changes);
     unwritten.settle(changes);
     listener.onWritten(changes.length - conflicts.length, conflicts);
   };

@@ -151,6 +151,11 @@ testModes("the queue commands show a job's parts, and list and remove repeats", 
     (await run('repeats', 'books')).out,
     /\nweekly +0 8 \* \* MON +Europe\/Berlin +20\S+Z +- +\{"id":7\}\n$/,
   );
+  assert.equal((await run('pause-repeat', 'books', 'weekly')).out, 'paused the repeat weekly\n');
+  assert.match((await run('get-repeat', 'books', 'weekly')).out, /weekly .*Europe\/Berlin +paused/);
+  assert.equal((await run('resume-repeat', 'books', 'weekly')).out, 'resumed the repeat weekly\n');
+  assert.equal((await run('get-repeat', 'books', 'weekly')).out, (await run('repeats', 'books')).out);
+  assert.match((await run('get-repeat', 'books', 'daily')).err, /has no repeat with ID daily/);
   assert.equal((await run('remove-repeat', 'books', 'weekly')).out, 'removed the repeat weekly\n');
   assert.match((await run('remove-repeat', 'books', 'weekly')).err, /has no repeat with ID weekly/);
   assert.equal((await run('repeats', 'books')).out, 'no repeats\n');

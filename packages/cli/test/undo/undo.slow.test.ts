@@ -403,7 +403,7 @@ test('undo restores a delayed job with its remaining delay', async (t) => {
   await queue.destroy();
   assert.equal((await undo(revision, ['--yes'])).code, 0);
   const { delayed, waiting } = await queue.counts();
-  assert.deepEqual([delayed, waiting], [1, 0]);
+  assert.deepEqual([delayed, waiting, await store.queues()], [1, 0, ['a']]);
   const { grantedSeconds } = await store.leases.timeToLive((await store.kv.get('a/delays/later'))?.lease ?? 0n);
   assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
 });

@@ -63,6 +63,27 @@ for (const kind of shareOfStores(2)) {
       );
     });
 
+    test('a failed part fails its job, a repeat can be paused, and a job carries its rate limit', async () => {
+      const queue = opened.store.queue<number>('app/strict', { attempts: 1, rateLimit: { count: 2, perMs: 600_000 } });
+      await queue.repeat('r', { pattern: '0 0 0 1 1 * 2090', value: 0, priority: 3 });
+      assert.deepEqual([await queue.pauseRepeat('r'), (await queue.getRepeat('r'))?.paused], [true, true]);
+      assert.deepEqual([await queue.resumeRepeat('r'), (await queue.getRepeat('r'))?.paused], [true, undefined]);
+
+      await queue.add(0, { id: 'root', parts: [await queue.prepare(1)] });
+      const [runs, stopping] = [[] as unknown[], new AbortController()];
+      const options = { parallel: 2, signal: stopping.signal, onFailure() {} };
+      const working = opened.other.queue('app/strict').work(({ value }) => assert.ok(runs.push(value) > 1), options);
+      await waitUntil(async () => (await queue.get('root'))?.state === 'failed', 'the root has failed');
+      await queue.addMany([{ value: 2 }, { value: 2 }]);
+      await waitUntil(
+        async () => runs.length === 2 && (await queue.counts()).waiting === 0,
+        'a job waits for its turn',
+      );
+      stopping.abort();
+      await working;
+      assert.deepEqual([runs, (await queue.counts()).waiting], [[1, 2], 1]);
+    });
+
     test('a repeat waits an hour at a time only at etcd, whose elections restart a delay', async () => {
       const [queue, delay] = [opened.store.queue('app/rare'), 'app/rare/delays/~repeat/r'];
       const waitsLong = async (): Promise<boolean> => ((await opened.store.kv.ttl(delay)) ?? assert.fail()) > 3_600_000;

@@ -173,6 +173,6 @@ test('add() refuses a third argument, and adds no job', async () => {
   await using store = testStore();
   // @ts-expect-error -- BullMQ takes these arguments.
   const adding = store.queue('q').add('mail', {}, { delayMs: 1_000 });
-  await assert.rejects(adding, { kind: 'invalid', message: /no third argument.*add\(value, options\)/ });
+  await assert.rejects(adding, { kind: 'invalid', message: /at most 2 arguments.*add\(value, options\)/ });
   assert.equal((await store.queue('q').counts()).waiting, 0);
 });

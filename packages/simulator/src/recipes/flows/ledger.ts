@@ -2,7 +2,8 @@
  * Checks jobs with parts, and repeats, by the revisions that a cluster commits. The rules, by name:
  *
  *   parts       a job with parts commits once, and only after each part has ended as its handler was told [J10]
- *   repeat      each planned time adds at most one run, and a repeat ends only by its removal [J11]
+ *   repeat      each planned time adds at most one run, none before the previous run has started, and a repeat
+ *               ends only by its removal [J11]
  *   keys left   no key outlasts a finished or removed job, a removed repeat or destroy() [J12]
  *   job lost    a job that is neither done nor failed leaves its queue only by its removal
  */
@@ -12,6 +13,8 @@ import { require } from '../../checks/violation.js';
 
 export const PREFIX = 'flows/';
 export const QUEUES: readonly string[] = [`${PREFIX}a`, `${PREFIX}b`];
+/** The queue whose jobs fail if a part does. */
+export const STRICT: string = `${PREFIX}b`;
 /** The queue that is destroyed again and again. */
 export const DOOMED: string = `${PREFIX}doomed`;
 /** Prefix of the key that the completion of a job with parts writes. Its value is the handler's `job.parts`. */
@@ -55,6 +58,7 @@ export interface FlowRepeat {
   readonly id: string;
   plan: number | undefined;
   lastPlannedAt: number;
+  lastRun?: string;
   runs: number;
 }
 
@@ -134,6 +138,10 @@ export class FlowLedger {
     require(repeat.plan === (value as FlowTask).plan, 'repeat', () => `a replaced plan has added the run ${id}`);
     require(plannedAt > repeat.lastPlannedAt, 'repeat', () =>
       `the run ${id} was added after the run for ${new Date(repeat.lastPlannedAt).toISOString()}`);
+    const previous = this.jobs.get(repeat.lastRun ?? '');
+    require(previous?.state !== 'queued' || previous.claimedAt > 0 || previous.ends.size > 0, 'repeat', () =>
+      `the run ${id} was added although ${previous?.id} has not started`);
+    repeat.lastRun = id;
     repeat.lastPlannedAt = plannedAt;
     repeat.runs += 1;
   }
@@ -158,7 +166,7 @@ export class FlowLedger {
   }
 
   #onCommitted(id: string, told: readonly JobPart[]): void {
-    const { state, stored, claimedAt } = this.jobs.get(id) as FlowJob;
+    const { queue, state, stored, claimedAt } = this.jobs.get(id) as FlowJob;
     require(state === 'done' && !this.#committed.has(id), 'parts', () =>
       `job ${id} has committed twice, or without being done`);
     this.#committed.add(id);
@@ -169,7 +177,8 @@ export class FlowLedger {
       const part = this.jobs.get(partId) as FlowJob;
       // A part may be retried while its parent runs. A retried part with a group does not hold its parent back.
       const isPending = part.state === 'queued' && part.queuedAt < claimedAt && part.stored.group === undefined;
-      const isRight = part.ends.has(toldState) && result === (toldState === 'done' ? partId : undefined);
+      const isAllowed = toldState === 'done' || queue !== STRICT;
+      const isRight = isAllowed && part.ends.has(toldState) && result === (toldState === 'done' ? partId : undefined);
       require(isRight && !isPending, 'parts', () =>
         `job ${id} has committed with its part ${partId} as ${toldState} (result ${String(result)}), but that part is ${part.state}`);
     }

@@ -1,0 +1,67 @@
+/** Reads the repeats of a queue (repeats.ts). */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { KeyValue } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { jobIn, type QueueKeys, REPEAT_IDS, rangeAfter, type StoredJob } from './keys.js';
+import type { RunSettings } from './repeats.js';
+
+/** A repeat as it is stored. Times are milliseconds since 1970. */
+export interface Repeat<Type> extends RunSettings {
+  readonly id: string;
+  readonly pattern: string;
+  readonly timeZone: string;
+  /** The value of each run. A schema has not checked it. */
+  readonly value: Type;
+  /** Planned time of the next run. It is in the past during a pause, or while no worker can add that run. */
+  readonly nextAt: number;
+  /** Planned time of the last run that was added. */
+  readonly lastAt?: number;
+  /** True between pauseRepeat() and resumeRepeat(). */
+  readonly paused?: true;
+}
+
+export async function getRepeat<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  name: string,
+  call: CallOptions,
+): Promise<Repeat<Type> | undefined> {
+  const id = REPEAT_IDS + name;
+  const [found, pause] = await store.kv.getMany([keys.of('jobs', id), keys.behind(id)], call);
+  const repeat = found && repeatIn<Type>(keys, found);
+  return repeat && pause ? { ...repeat, paused: true } : repeat;
+}
+
+export async function listRepeats<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  call: CallOptions,
+): Promise<readonly Repeat<Type>[]> {
+  const [prefix, paused] = [keys.behind(REPEAT_IDS), new Set<string>()];
+  for await (const { key } of store.kv.scan({ prefix, keysOnly: true, ...call })) {
+    paused.add(textOf(key).slice(prefix.length));
+  }
+  const repeats: Repeat<Type>[] = [];
+  for await (const found of store.kv.scan({ ...repeatRangeOf(keys), ...call })) {
+    const repeat = repeatIn<Type>(keys, found);
+    if (repeat !== undefined) repeats.push(paused.has(repeat.id) ? { ...repeat, paused: true } : repeat);
+  }
+  return repeats;
+}
+
+/** Returns the range of a queue's repeats, from the first one after the id `after`. */
+export function repeatRangeOf(keys: QueueKeys, after = ''): { readonly from: string; readonly to: string } {
+  return rangeAfter(keys.of('jobs', REPEAT_IDS), after);
+}
+
+/** Returns the repeat in a key of that range, or undefined if the key holds none. */
+export function repeatIn<Type>(
+  keys: QueueKeys,
+  { key, value }: KeyValue,
+  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
+): Repeat<Type> | undefined {
+  const job = parse(value);
+  const id = textOf(key).slice(keys.of('jobs', REPEAT_IDS).length);
+  return job?.repeat && ({ id, value: job.value, ...job.repeat } as Repeat<Type>);
+}

@@ -1,0 +1,80 @@
+/** Tests jobs whose parts fail, are retried, or are removed. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testStore } from '@quorate/member/test-store';
+import { keysLeft, prepareAll } from './parts.js';
+import { QUIET } from './parts-setup.js';
+
+test('a job fails without running if a part has failed or was removed, and so does the rest of a chain', async () => {
+  const store = testStore();
+  const steps = store.queue<string>('steps');
+  const download = await steps.prepare('download', { id: 'download', attempts: 1 });
+  await steps.add('publish', {
+    id: 'publish',
+    parts: [await steps.prepare('convert', { id: 'convert', parts: [download] })],
+  });
+  await steps.add('book', { id: 'book', parts: [await steps.prepare('page', { id: 'page' })] });
+  await steps.remove('page');
+  const runs: string[] = [];
+  void steps.work(({ value }) => assert.ok(runs.push(value) > 1, '404'), QUIET);
+  await store.clock.advance(60_000);
+  const errors = await Promise.all(['publish', 'book'].map(async (id) => (await steps.get(id))?.error));
+  assert.deepEqual(errors, [
+    "the part 'convert' has failed: the part 'download' has failed: 404",
+    "the part 'page' was removed",
+  ]);
+
+  await steps.remove('book');
+  await steps.retryAll();
+  await store.clock.advance(1_000);
+  assert.deepEqual([runs, await keysLeft(store, 'steps')], [['download', 'download', 'convert', 'publish'], []]);
+});
+
+for (const [pagesName, bookGroup] of [['pages'], ['pages', 'g'], ['books'], ['books', 'g']] as const) {
+  test(`a retried part in ${pagesName} keeps its result for a job ${bookGroup ? 'in' : 'outside'} its group`, async () => {
+    const store = testStore();
+    const [pages, books] = [store.queue<number>(pagesName, { attempts: 1 }), store.queue<number>('books')];
+    const parts = [
+      await pages.prepare(1, { id: 'torn', group: 'g' }),
+      await pages.prepare(2, { group: 'g', delayMs: 5_000 }),
+    ];
+    await books.add(0, { id: 'book', parts, group: bookGroup });
+    let [isBroken, text] = [true, ''];
+    for (const name of new Set([pagesName, 'books'])) {
+      void store.queue<number>(name).work(({ value, parts: ended }) => {
+        assert.ok(value !== 1 || !isBroken);
+        if (value === 0) text = ended.map(({ result }) => result).join();
+        return value;
+      }, QUIET);
+    }
+    await store.clock.advance(1_000);
+    isBroken = false;
+    await pages.retry('torn');
+    await store.clock.advance(10_000);
+    // The book is ahead of the retried page in their group, so it has failed.
+    assert.equal(await books.retry('book'), pagesName === 'books' && bookGroup !== undefined);
+    await store.clock.advance(1_000);
+    assert.equal(text, '1,2');
+  });
+}
+
+test('the repetition of an interrupted remove() removes the remaining parts', async () => {
+  const store = testStore();
+  const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
+  await books.add(0, { id: 'book', parts: await prepareAll(pages, 60) });
+  const stopping = new AbortController();
+  const first = store.another({ delayMs: 20 }).queue('books').remove('book', { signal: stopping.signal });
+  const interrupted = assert.rejects(first, { kind: 'outcome-unknown' });
+  while ((await pages.counts()).waiting > 50) await store.clock.advance(5);
+  stopping.abort();
+  await store.clock.advance(1_000);
+  await interrupted;
+  assert.ok((await pages.counts()).waiting > 0);
+  assert.deepEqual([await books.remove('book'), await keysLeft(store, 'books', 'pages')], [true, []]);
+});
+
+test('the refusal of parts that exceed one write names them', async () => {
+  const queue = testStore().queue('q');
+  const parts = await Promise.all([1, 2].map(() => queue.prepare('x'.repeat(900_000))));
+  await assert.rejects(queue.add(0, { parts }), { kind: 'invalid', message: /all its parts must fit into one write/ });
+});
