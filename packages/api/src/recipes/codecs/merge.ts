@@ -30,7 +30,10 @@ export class Merge {
   readonly converted: { readonly path: Path; readonly read: unknown }[] = [];
   /** The changed lists, with their items as they were read. */
   readonly lists: { readonly path: Path; readonly read: unknown }[] = [];
+  /** The strings that have the stored form of a field with another name. */
+  readonly renamed: Path[] = [];
 
+  readonly #mayRename: boolean;
   readonly #origins: Origins;
   readonly #whole: ReadonlySet<string> | undefined;
   /** The origins of the result's objects. */
@@ -42,7 +45,8 @@ export class Merge {
    * `result` is a snapshot. With `whole`, the JSON has all fields of the result, and the fields with those names do not
    * keep their stored form.
    */
-  constructor(origins: Origins, result: unknown, whole?: ReadonlySet<string>) {
+  constructor(origins: Origins, result: unknown, whole?: ReadonlySet<string>, mayRename: boolean = false) {
+    this.#mayRename = mayRename;
     this.#origins = origins;
     this.#whole = whole && new Set(whole);
     this.#present = new Set(partsOf(result).map((part) => origins.of(part)));
@@ -61,7 +65,8 @@ export class Merge {
   #merge(part: unknown, known: PartOrigin | undefined, path: Path, name: string): unknown {
     const isKept = known !== undefined && isSame(part, known.read);
     if (!isKept && (known === undefined ? !isContainer(part) : !areAlike(part, known.read))) this.changed.push(path);
-    const copied = isKept ? undefined : this.#origins.ofString(part, name, this.#whole === undefined);
+    const copied = isKept ? undefined : this.#origins.ofString(part, name, this.#mayRename);
+    if (copied !== undefined && copied !== this.#origins.ofString(part, name, false)) this.renamed.push(path);
     const [origin, isUnchanged] = [copied ?? known, isKept || copied !== undefined];
 
     if (isUnchanged && origin && this.#staysAsStored(origin, name)) {

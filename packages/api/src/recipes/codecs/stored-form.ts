@@ -8,7 +8,7 @@ import { invalid, type StoreError } from '../../common/errors.js';
 import { copyOfJson, jsonFormOf } from '../../common/json.js';
 import { sourcesOf } from './pairing.js';
 import { pathOf, runSchema, type Schema, type SchemaRun } from './schema.js';
-import { type Container, describePath, isContainer, type Path, snapshotOf } from './snapshots.js';
+import { type Container, describePath, isContainer, isSame, type Path, snapshotOf } from './snapshots.js';
 import { WatchedInput } from './watched-input.js';
 
 /** Whether a field of the JSON must stay as it is: present, or missing. */
@@ -128,7 +128,11 @@ async function checkDefaults(
     const isReadLess = (name: string): boolean =>
       (after?.reads.get(name) ?? 0) <
       Math.min((before?.reads.get(name) ?? 0) - copies, isAsync || isContainer(object[name]) ? 1 : Infinity);
-    if (!passed.some(isReadLess) && misreadOf(place, passed).length === 0) continue;
+    // A default may also spare a branch that would have failed. The output is then the same.
+    const isSpared = (name: string): boolean =>
+      Boolean(after?.reads.get(name)) &&
+      isSame(snapshotOf(place.output), snapshotOf(place.path.reduce(partOf, run.value)));
+    if (!passed.some((name) => isReadLess(name) && !isSpared(name)) && misreadOf(place, passed).length === 0) continue;
     let cause = place;
     while (cause.defaults.length === 0 && cause.parent !== undefined) cause = cause.parent;
     switched.add(cause);

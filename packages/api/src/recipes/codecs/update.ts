@@ -18,7 +18,7 @@ interface Candidate {
 /** Returns the JSON to store. */
 export async function applyUpdate(schema: Schema, origins: Origins, given: unknown): Promise<string> {
   const result = origins.snapshotOf(given);
-  const merged = new Merge(origins, result);
+  const merged = await mergeOf(schema, origins, result);
   const running = runSchema(schema, copyOfJson(merged.json));
   const run = await running.catch(() => undefined);
   const update = new Update(origins, result, run?.trial ?? trialOf(schema, true));
@@ -30,6 +30,15 @@ export async function applyUpdate(schema: Schema, origins: Origins, given: unkno
   await toStoredForm(schema, chosen.merged.json, chosen.merged.isSettled);
   await update.check(chosen);
   return JSON.stringify(chosen.merged.json);
+}
+
+/** A string that has moved to another field keeps its stored form, if the schema reads that form there too. */
+async function mergeOf(schema: Schema, origins: Origins, result: unknown): Promise<Merge> {
+  const merged = new Merge(origins, result, undefined, true);
+  if (merged.renamed.length === 0) return merged;
+  const run = await trialOf(schema, true)(copyOfJson(merged.json));
+  const shown = run.issues ? undefined : snapshotOf(run.value);
+  return merged.renamed.every((path) => agree(shown, result, path)) ? merged : new Merge(origins, result);
 }
 
 class Update {
@@ -107,12 +116,13 @@ class Update {
     const echo = removed.length === 0 ? undefined : await this.#try(read, this.#origins.names);
     const inputs = removed.filter((path) => echo !== undefined && agree(echo.shown, read, path));
 
-    // A change may give a missing field another default, or stop its migration. A computed field cannot be mended.
-    const others = differences(this.#result, shown).filter((path) => agree(this.#result, read, path));
+    // An edit of a computed field may stop the migration of others. A field that is computed from it cannot be mended.
+    const others =
+      merged.edits.length === 0
+        ? []
+        : differences(this.#result, shown).filter((path) => agree(this.#result, read, path));
     const keeping = others.length === 0 ? undefined : await this.#whole('keeping');
-    const mendable = others.filter((path) =>
-      keeping ? agree(keeping.shown, this.#result, path) : merged.edits.length > 0,
-    );
+    const mendable = others.filter((path) => keeping === undefined || agree(keeping.shown, this.#result, path));
     const again = mendable.length === 0 ? undefined : await this.#try(read);
     return [...missed, ...inputs, ...mendable.filter((path) => agree(again?.shown, read, path))];
   }

@@ -300,3 +300,9 @@ test('an async schema stores its defaults', async () => {
     assert.deepEqual(await namesOf(schema, { n: 1, name: 'Ada' }), ['key', 'n', 'name']);
   }
 });
+
+test('a random default is stored although it spares a branch of a union', async () => {
+  const [name, id] = [z.string(), z.string()];
+  const schema = z.union([z.object({ id, name }), z.object({ name, id: random })]);
+  assert.match(JSON.stringify(await stored(schema, { name: 'a' })), /"id":"[-\da-f]{36}"/);
+});

@@ -285,14 +285,20 @@ test('the function removes the right item of a sorted list, or is refused', asyn
   );
 });
 
-test('a field that the function sets stays, although its default changes with the variant', async () => {
-  const server = z.discriminatedUnion('kind', [
-    z.object({ kind: z.literal('smtp'), tls: z.boolean().default(true) }),
-    z.object({ kind: z.literal('http'), tls: z.boolean().default(false) }),
-  ]);
-  assert.deepEqual(await updated(server, { kind: 'smtp' }, () => ({ kind: 'http', tls: true })), {
-    kind: 'http',
-    tls: true,
+test('a computed field follows the field from which it is computed, and brings no secret into the store', async () => {
+  const page = z
+    .object({ title: z.string(), slug: z.string().optional(), key: z.string().optional() })
+    .transform((read) => ({ ...read, slug: read.slug ?? read.title, key: read.key ?? 'secret' }));
+  assert.deepEqual(await updated(page, { title: 'a' }, (read) => ({ ...read, title: 'b' })), { title: 'b' });
+});
+
+test('a string that only equals a converted field is stored as it is', async () => {
+  const account = z
+    .strictObject({ user: z.string(), password: secret })
+    .transform((read) => ({ ...read, length: read.password.length }));
+  assert.deepEqual(await updated(account, { user: 'a', password }, (read) => ({ ...read, user: 'hunter2' })), {
+    user: 'hunter2',
+    password,
   });
 });
 
