@@ -11,7 +11,7 @@ async function loadOnce(key, load) {
   } catch (error) {
     if (error !== MISS) throw error;
     // Another process may have stored the entry while this one waited for the lock.
-    return await store.lock(`loads/${key}`, () => pages.get(key, load));
+    return await store.lock(`pages/loads/${key}`, () => pages.get(key, load));
   }
 }
 

@@ -39,23 +39,24 @@ export function ordersOf(store, services) {
       record.update((old) => ({ ...old, steps: { ...old.steps, [name]: step } }), { fence: job });
 
     // A step that has begun may have had its effect, so even a cancelled order finishes it.
-    async function step(name, work, undo) {
+    async function step(name, work, undo, isUndo = false) {
       const { steps, events } = await record.get();
       let kept = steps[name];
-      if (undo && events.cancel && kept === undefined) throw new Refusal('cancelled');
+      if (!isUndo && events.cancel && kept === undefined) throw new Refusal('cancelled');
       if (!kept?.isDone) {
         await keep(name, {});
-        kept = await work({ key: `${id}/${name}`, signal }).then(
+        kept = await (async () => work({ key: `${id}/${name}`, signal }))().then(
           (result) => ({ isDone: true, result }),
           (error) => {
-            if (!(error instanceof Refusal) || !undo) throw error;
+            if (!(error instanceof Refusal)) throw error;
             return { isDone: true, refusal: error.message };
           },
         );
         await keep(name, kept);
       }
       if (kept.refusal !== undefined) throw new Refusal(kept.refusal);
-      if (undo) undos.unshift(() => step(`undo ${name}`, (call) => undo(kept.result, call)));
+      const revert = (call) => undo.call(services, kept.result, call);
+      if (undo) undos.unshift(() => step(`undo ${name}`, revert, undefined, true));
       return kept.result;
     }
 
@@ -82,9 +83,8 @@ export function ordersOf(store, services) {
       if ((await record.get()).events.cancel) throw new Refusal('cancelled');
       return 'shipped';
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
-      for (const undo of undos) await undo();
-      return error.message;
+      if (error instanceof Refusal) for (const undo of undos) await undo();
+      throw error;
     }
   }
 
@@ -94,22 +94,21 @@ export function ordersOf(store, services) {
     if (expires) await send(id, expires, 'expired');
     const order = await recordOf(id).get();
     if (expires || (order.state !== 'open' && order.state !== 'shipped')) return;
-    const state = await advance(id, order.cents, job, signal);
+    const state = await advance(id, order.cents, job, signal).catch((error) =>
+      error instanceof Refusal ? error.message : Promise.reject(error),
+    );
     await recordOf(id).update((old) => ({ ...old, state }), { fence: job });
   }
 
-  return {
-    place,
-    approve: (id) => send(id, 'approval', 'approved'),
-    cancel: (id) => send(id, 'cancel', true),
-    recordOf,
-    work: (options) => queue.work(handle, { parallel: 8, ...options }),
-  };
+  const approve = (id) => send(id, 'approval', 'approved');
+  const work = (options) => queue.work(handle, { parallel: 8, ...options });
+  return { place, approve, cancel: (id) => send(id, 'cancel', true), recordOf, work };
 }
 
 const store = await open({ dir: './data' });
 const orders = ordersOf(store, {
   charge: async (cents) => console.log(`charged ${cents}`), // => charged 1200
+  refund: async () => console.log('refunded'),
   ship: async (id) => console.log(`shipped ${id}`), // => shipped order-7
 });
 const working = orders.work();

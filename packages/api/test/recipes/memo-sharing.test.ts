@@ -104,3 +104,28 @@ test('a load that may outlast the tombstone of a deletion is not stored', async 
   await store.clock.advance(14 * HOUR_MS);
   assert.deepEqual([await slow, await memo.get('a', () => 'new')], ['old', 'new']);
 });
+
+test('the calls that wait for a slow load start only one more', async () => {
+  const store = testStore();
+  const memo = store.memo<number>('m/', OPTIONS);
+  let loads = 0;
+  const load = () => {
+    const own = ++loads;
+    return sleep(store, HOUR_MS / 6).then(() => own);
+  };
+  const results = Promise.all(KEYS.map(() => memo.get('k', load)));
+  await store.clock.advance(HOUR_MS);
+  assert.deepEqual([new Set(await results), loads], [new Set([1]), 2]);
+});
+
+test('a load that began before clear() is not stored, although the turns have expired meanwhile', async () => {
+  const store = testStore();
+  const memo = store.memo<string>('m/', { ...OPTIONS, ttlMs: HOUR_MS });
+  await memo.clear();
+  await store.clock.advance(26 * HOUR_MS - 2_000);
+  const old = memo.get('k', () => sleep(store, 20_000).then(() => 'old'));
+  await store.clock.advance(10_000);
+  await memo.clear();
+  await store.clock.advance(20_000);
+  assert.deepEqual([await old, await memo.get('k', () => 'new')], ['old', 'new']);
+});

@@ -110,6 +110,7 @@ async function useCommands(day: TestContext, client: { readonly connect: typeof 
 
   await day.test('"quorate dev" serves keys, the web UI, metrics and snapshots', async (t) => {
     await outputOf(quorate(t, 'put', 'café', '☕', '-e', address));
+    assert.match(await outputOf(quorate(t, 'export', 'caf', '-e', address)), /☕/);
     assert.equal(String((await store.kv.get('café'))?.value), '☕');
     assert.match(await (await fetch(`http://${address}/ui/`)).text(), /<html/);
     assert.match(await (await fetch(`http://${address}/metrics`)).text(), /^os_fd_limit \d+$/m);

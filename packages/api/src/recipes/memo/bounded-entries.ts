@@ -58,13 +58,16 @@ export const checkBytesMax: Check<number> = checks.integer(MEMO_BYTES_MIN);
 /** The deletions of a key, as one read has seen them. */
 export interface Deletions {
   readonly turn: number;
+  /** Revision at which the turns began, or 0. They begin again after their key has expired. */
+  readonly firstTurnAt: number;
   /** Revision of the key's newest tombstone, or 0. */
   readonly revision: number;
 }
 
 /** Whether the key was surely not deleted between two reads. The second turn after a deletion evicts its tombstone. */
 export function isUndeleted(before: Deletions, after: Deletions): boolean {
-  return after.revision <= before.revision && (after.turn === before.turn || after.turn === before.turn + 1);
+  const isSameCount = before.firstTurnAt === 0 || after.firstTurnAt === before.firstTurnAt;
+  return isSameCount && after.revision <= before.revision && [0, 1].includes(after.turn - before.turn);
 }
 
 interface Lookup {
@@ -152,7 +155,10 @@ export class BoundedEntries {
     const [turn, one, other, ...gone] = await readKeys(this.#store, keys, deadlineMs);
     this.#learn(turn);
     const revision = Math.max(...gone.map((tombstone) => tombstone?.modRevision ?? 0));
-    return { stored: this.#valueIn([one, other]), deletions: { turn: this.#turn, revision } };
+    return {
+      stored: this.#valueIn([one, other]),
+      deletions: { turn: this.#turn, firstTurnAt: turn?.createRevision ?? 0, revision },
+    };
   }
 
   #valueIn([one, other]: Found): Buffer | undefined {
@@ -190,6 +196,7 @@ export class BoundedEntries {
   /** Stores a memo's entry, unless the key was deleted after the read `since`, or the store has little room. */
   async putLoaded(key: string, value: Bytes, ttlMs: number | undefined, since: Deletions): Promise<void> {
     const undeleted = this.#inBothHalves('gone', key).map((gone) => when.modRevision(gone, '<', since.revision + 1));
+    if (since.firstTurnAt > 0) undeleted.push(when.createRevision(this.#turnKey, '=', since.firstTurnAt));
     // An entry that a deletion has stopped still counts, which can only make the count too high.
     const writesIn = (turn: number): Operation[] =>
       isUndeleted(since, { ...since, turn }) ? [op.txn(undeleted, this.#writesOf(turn, key, value, ttlMs))] : [];

@@ -3,7 +3,7 @@ import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { jobIn, type QueueKeys, REPEAT_IDS, rangeAfter, type StoredJob } from './keys.js';
+import { jobIn, type QueueKeys, REPEAT_IDS } from './keys.js';
 import type { RunSettings } from './repeats.js';
 
 /** A repeat as it is stored. Times are milliseconds since 1970. */
@@ -43,25 +43,16 @@ export async function listRepeats<Type>(
     paused.add(textOf(key).slice(prefix.length));
   }
   const repeats: Repeat<Type>[] = [];
-  for await (const found of store.kv.scan({ ...repeatRangeOf(keys), ...call })) {
+  for await (const found of store.kv.scan({ prefix: keys.of('jobs', REPEAT_IDS), ...call })) {
     const repeat = repeatIn<Type>(keys, found);
     if (repeat !== undefined) repeats.push(paused.has(repeat.id) ? { ...repeat, paused: true } : repeat);
   }
   return repeats;
 }
 
-/** Returns the range of a queue's repeats, from the first one after the id `after`. */
-export function repeatRangeOf(keys: QueueKeys, after = ''): { readonly from: string; readonly to: string } {
-  return rangeAfter(keys.of('jobs', REPEAT_IDS), after);
-}
-
-/** Returns the repeat in a key of that range, or undefined if the key holds none. */
-export function repeatIn<Type>(
-  keys: QueueKeys,
-  { key, value }: KeyValue,
-  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
-): Repeat<Type> | undefined {
-  const job = parse(value);
+/** Returns the repeat in a job's key, or undefined if the key holds none. */
+function repeatIn<Type>(keys: QueueKeys, { key, value }: KeyValue): Repeat<Type> | undefined {
+  const job = jobIn(value);
   const id = textOf(key).slice(keys.of('jobs', REPEAT_IDS).length);
   return job?.repeat && ({ id, value: job.value, ...job.repeat } as Repeat<Type>);
 }

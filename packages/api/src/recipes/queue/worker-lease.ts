@@ -37,10 +37,10 @@ export class WorkerLease {
   /** The latest lease, which may have ended. */
   #latestLease: Lease | undefined;
   #usableLease: Lease | undefined;
-  #replaceLease: () => void = () => {};
+  #endHold: () => void = () => {};
 
   constructor(deps: WorkerLeaseDependencies, options: Pick<QueueWorker, 'parallel' | 'ttlMs'>) {
-    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, keepDoneMs, rateLimit } = deps.queue;
+    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, keepDoneMs } = deps.queue;
     const { processName: process, clock } = deps.store;
     this.#deps = deps;
     this.#worker = {
@@ -52,7 +52,6 @@ export class WorkerLease {
       retryAfterMaxMs,
       keepFailedMs,
       keepDoneMs,
-      rateLimit,
     };
   }
 
@@ -69,15 +68,16 @@ export class WorkerLease {
     const { store, queue, claims } = this.#deps;
     const { ttlMs } = this.#worker;
     while (!signal.aborted) {
-      const lease = await claims.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal }));
+      const lease =
+        this.lease ?? (await claims.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal })));
       if (lease === undefined) return;
 
       this.#latestLease = lease;
       const held = linkSignals(signal, lease.signal);
-      this.#replaceLease = () => held.abort();
+      this.#endHold = () => held.abort();
       try {
         // The previous release's remove() needs `endsKeptTurns`, or it frees a group's lock while the job still runs.
-        const record = JSON.stringify({ ...this.#worker, endsKeptTurns: true });
+        const record = JSON.stringify({ ...this.#worker, rateLimit: queue.rateLimit, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
         await claims.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
 
@@ -87,17 +87,23 @@ export class WorkerLease {
         await new Promise<void>((resolve) => void onAbort(held.signal, resolve));
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+        this.#usableLease = undefined;
       } finally {
         held.end();
       }
     }
   }
 
+  /** Writes the worker's settings again, and calls `onLease` again with the same lease. */
+  announce(): void {
+    this.#endHold();
+  }
+
   /** Reports that the store does not know a lease. The lease's own signal says so only after its next renewal. */
   onLeaseLost(lease: Lease): void {
     if (lease !== this.#usableLease) return;
     this.#usableLease = undefined;
-    this.#replaceLease();
+    this.#endHold();
   }
 
   /** Revokes the lease, or in an outage waits until it expires. Call it once the worker's results are recorded. */

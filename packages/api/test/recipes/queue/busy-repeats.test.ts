@@ -1,6 +1,7 @@
 /** Tests repeats beside busy workers, other jobs, wrong clocks and a pause. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { JobError } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
 import { wait } from './fleet.js';
 import { keysLeft } from './parts.js';
@@ -106,4 +107,37 @@ test("the producer's rate limit holds at workers that have none, also for the ru
   assert.equal(runs, 2);
   await store.clock.advance(2 * MINUTE_MS);
   assert.equal(runs, 4);
+});
+
+test("jobs wait for the producer's rate limit in the queue, so a crash costs them no attempt", async () => {
+  const [store, rateLimit] = [testStore(), { count: 1, perMs: MINUTE_MS }];
+  const queue = store.queue('q', { attempts: 1, rateLimit });
+  await queue.addMany([1, 2, 3, 4, 5, 6].map((value) => ({ value })));
+  const [crashing, starts] = [store.another(), [] as number[]];
+  const handler = () => void starts.push(store.clock.nowMs());
+  crashing
+    .queue('q')
+    .work(handler, { parallel: 8 })
+    .catch(() => {});
+  await store.clock.advance(5_000);
+  const { running, waiting } = await queue.counts();
+  assert.deepEqual([running, waiting, (await queue.workers())[0]?.rateLimit], [0, 5, rateLimit]);
+
+  crashing.crash();
+  void store.another().queue('q').work(handler, { parallel: 8 });
+  void queue.work(handler);
+  await store.clock.advance(10 * MINUTE_MS);
+  assert.equal(starts.length, 6);
+  for (let at = 1; at < 6; at++) assert.ok(starts[at]! - starts[at - 1]! >= MINUTE_MS - 1_000, String(starts));
+});
+
+test('a run that its handler keeps postponing does not stand for later times', async () => {
+  const store = testStore();
+  const [queue, runs] = [store.queue('q'), new Set<string>()];
+  await queue.repeat('r', EACH_MINUTE);
+  void queue.work(({ id }) => {
+    if (runs.add(id).size === 1) throw new JobError('not yet', { postponeMs: 60 * MINUTE_MS });
+  });
+  await store.clock.advance(5.5 * MINUTE_MS);
+  assert.ok(runs.size >= 5, [...runs].join());
 });
