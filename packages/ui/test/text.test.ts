@@ -17,7 +17,10 @@ test('characters that hide or reorder text are escaped', () => {
 });
 
 test('a decomposed character looks different from the composed one', () => {
-  assert.deepEqual(['caf\u00e9', 'cafe\u0301', 'हिंदी'].map(visibleText), ['café', 'cafe\\u{301}', 'हिंदी']);
+  assert.deepEqual(
+    ['caf\u00e9', 'cafe\u0301', 'हिंदी'].map((one) => visibleText(one)),
+    ['café', 'cafe\\u{301}', 'हिंदी'],
+  );
 });
 
 test('an escaped newline is distinguishable from a literal backslash followed by "n"', () => {

@@ -145,6 +145,9 @@ export class Actions {
   }
 
   async #heal(): Promise<void> {
+    if (this.#cluster.state.phase === 'lost') {
+      throw new ActionRefused('This cluster cannot be healed: a majority has lost its data. Start a new cluster.');
+    }
     this.#announce('You healed everything.', 'All links work, and all members run.');
     for (const member of this.#cluster.members) {
       this.#setLinks(member, 'normal');

@@ -148,7 +148,10 @@ function describeViolation(at: Operation, history: readonly Operation[]): string
 
   const read = `A read from ${at.via} ${at.found === null ? 'found no value' : `returned ${at.found}`}`;
   if (proof === undefined) return `${read}, and no order of the operations explains that.`;
-  const fact =
-    proof.kind === 'put' ? `the write of ${proof.value} had been acknowledged` : `${proof.found} had been read`;
-  return `${read}, although ${fact} ${Math.ceil(at.invokedMs - proof.endedMs)} ms earlier.`;
+  const newer = valueOf(proof);
+  const fact = proof.kind === 'put' ? `the write of ${newer} had been acknowledged` : `${newer} had been read`;
+  const evidence = `${read}, although ${fact} ${Math.ceil(at.invokedMs - proof.endedMs)} ms earlier.`;
+  if (at.found === null) return evidence;
+  const order = Number(newer) < Number(at.found) ? ' Their writes overlapped, and the lower number came last.' : '';
+  return `${evidence} By then, ${newer} had replaced ${at.found}.${order}`;
 }

@@ -29,7 +29,8 @@ test('a stale read is reported as a violation with evidence, and checking contin
   write(1);
   write(2);
   read(1);
-  const first = 'A read from node2 returned 1, although the write of 2 had been acknowledged 10 ms earlier.';
+  const first =
+    'A read from node2 returned 1, although the write of 2 had been acknowledged 10 ms earlier. By then, 2 had replaced 1.';
   assert.deepEqual(verdict(), { kind: 'violation', operations: 3, violations: 1, evidence: first });
   read(2, 'node3');
   assert.equal(verdict().violations, 1);
@@ -48,8 +49,12 @@ test('a stale read is reported as a violation with evidence, and checking contin
 test('reads that disagree on the order of concurrent writes violate linearizability', () => {
   const { judge, read, verdict } = setUp();
   for (const value of ['1', '2']) judge.begin('node1', value);
-  for (const found of [1, 2, 1]) read(found);
-  assert.equal(verdict().evidence, 'A read from node2 returned 1, although 2 had been read 10 ms earlier.');
+  for (const found of [2, 1, 2]) read(found);
+  assert.equal(
+    verdict().evidence,
+    'A read from node2 returned 2, although 1 had been read 10 ms earlier. By then, 1 had replaced 2. ' +
+      'Their writes overlapped, and the lower number came last.',
+  );
 });
 
 test('reading the value of a write that definitely failed is a linearizability violation', () => {

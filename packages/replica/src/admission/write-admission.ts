@@ -16,11 +16,12 @@ import {
   type StateMachine,
   tryDecodeCommand,
 } from '@quorate/state-machine';
+import { isLogoutLease, LOGOUT_REFUSAL } from '@quorate/state-machine/auth/logout-leases';
 import { SINCE } from '@quorate/state-machine/model/features';
 import type { Cost, MarkerPuts } from '@quorate/state-machine/write/cost';
 import { precheckRateLimits } from '@quorate/state-machine/write/limit-check';
 import { withPeriodKeys } from '@quorate/state-machine/write/limit-periods';
-import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
+import { commandTooLarge, type Failure, failure, type Result, success } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
 import { requiredVersionOf } from '../common/log-entries.js';
 import { type QuotaOptions } from '../common/options.js';
@@ -77,7 +78,8 @@ export class WriteAdmission {
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the
    * no-space alarm is active, a change to users or roles that exceeds their own memory limit, a lease or a `once`
    * marker beyond its user's limit, and a rate-limit key beyond the memory share of rate limits. Also responds to a
-   * check of an exhausted rate limit, and returns the bytes to propose instead if a check needs other keys.
+   * check of an exhausted rate limit, and returns the bytes to propose instead if a check needs other keys. The
+   * revocation of a logout's lease is refused here too, because the leader knows every logout.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the
    * state machine applies before that command (see quota.ts).
@@ -105,6 +107,9 @@ export class WriteAdmission {
     const reservations = this.#reservations;
     reservations.syncWithLog(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
+    if (cost.revoked !== undefined && isLogoutLease(store, cost.revoked)) {
+      return failure('configuration-refused', 'rejected', LOGOUT_REFUSAL);
+    }
 
     const command =
       cost.command && withPeriodKeys({ store, pending: reservations.pendingRateLimitUpdate }, cost.command);

@@ -4,9 +4,11 @@
  * compute the name, and the name does not reveal the token.
  *
  * The key's lease has an id from the same digest, and counts too. So a deletion of a range of keys revives no token.
+ * Nobody may revoke that lease.
  */
 import { createHash } from 'node:crypto';
 import type { LeaseId, StateMachine } from '@quorate/state-machine';
+import { LOGOUTS_PREFIX } from '@quorate/state-machine/auth/logout-leases';
 import { TokenMap } from './token-map.js';
 
 export interface LogoutRecord {
@@ -19,7 +21,7 @@ export function logoutRecordOf(token: string): LogoutRecord {
   const signedPart = token.slice(0, token.lastIndexOf('.'));
   const digest = createHash('sha256').update(signedPart).digest();
   // A lease's id is a positive 64-bit integer with a sign.
-  return { key: `quorate/logouts/${digest.toString('hex')}`, lease: (digest.readBigUInt64BE() >> 1n) | 1n };
+  return { key: LOGOUTS_PREFIX + digest.toString('hex'), lease: (digest.readBigUInt64BE() >> 1n) | 1n };
 }
 
 interface Lookup extends LogoutRecord {

@@ -14,7 +14,7 @@ import { SINCE } from '../model/features.js';
 import type { Key, KeyRange } from '../model/types.js';
 
 const V4_INHERITING_PREFIXES = [LIMITS_PREFIX, 'quorate/schedules/'];
-const INHERITING_PREFIXES = [...V4_INHERITING_PREFIXES, 'quorate/queues/'];
+export const INHERITING_PREFIXES: readonly Key[] = [...V4_INHERITING_PREFIXES, 'quorate/queues/'];
 
 /** Returns the prefixes for which the record PREFIX + KEY inherits the permissions of KEY. */
 export function inheritingPrefixesAt(clusterVersion: number): readonly Key[] {

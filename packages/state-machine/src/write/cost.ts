@@ -66,6 +66,8 @@ export class Cost {
   leaseUser: string | undefined = undefined;
   /** The lease that a single command asks for. */
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
+  /** The lease that a single command revokes. */
+  revoked: LeaseId | undefined = undefined;
   /** The JSON merge puts of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
   /** The puts of a single command that may count a call of a rate limit, in any branch. */
@@ -132,6 +134,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Value
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
 
+  if (operation?.kind === 'lease-revoke') cost.revoked = operation.lease;
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);
   cost.grant = operation;

@@ -39,7 +39,7 @@ tabTest(
 
     bucket.process.pause();
     await site.store.kv.put('app/a', '');
-    await untilState(root, /Behind|Failing/);
+    await untilState(root, /Uploading|Failing/);
     bucket.process.resume();
     await untilState(root, /Working/);
 

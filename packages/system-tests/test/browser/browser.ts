@@ -15,6 +15,8 @@ export interface TabOptions {
   /** Device pixels for each pixel of the layout. */
   readonly scale?: number;
   readonly theme?: 'light' | 'dark';
+  /** The client certificate that the browser presents. */
+  readonly certificate?: { readonly certFile: string; readonly keyFile: string };
   /** The token of a login, as if the user had filled in the form. */
   readonly token?: string | undefined;
 }
@@ -38,7 +40,7 @@ export async function openTab(
   faults: string[],
   options: TabOptions = {},
 ): Promise<Page> {
-  const { width = 1440, height = 900, scale = 1, theme = 'light', token } = options;
+  const { width = 1440, height = 900, scale = 1, theme = 'light', token, certificate } = options;
   const { origin, pathname } = new URL(url);
   const context = await browser.newContext({
     viewport: { width, height },
@@ -47,6 +49,9 @@ export async function openTab(
     reducedMotion: 'reduce',
     // The tests' own CA is not in the browser's store.
     ignoreHTTPSErrors: true,
+    ...(certificate && {
+      clientCertificates: [{ origin, certPath: certificate.certFile, keyPath: certificate.keyFile }],
+    }),
   });
   context.setDefaultTimeout(CONDITION_TIMEOUT_MS);
   const page = await context.newPage();
@@ -109,7 +114,7 @@ export async function screenshot(
   if (folder === undefined) return;
   const size = page.viewportSize();
   for (const viewport of [
-    { width: 1440, height: 900 },
+    { width: 1280, height: 800 },
     { width: 390, height: 844 },
   ]) {
     await page.setViewportSize(viewport);

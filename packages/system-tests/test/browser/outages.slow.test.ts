@@ -16,7 +16,7 @@ import { startCluster } from '../common/support.js';
 import { isWhole, startPlayground } from '../playground/running.js';
 import { goTo, press, sees, signalOf } from './actions.js';
 import { backupSettings } from './backup-settings.js';
-import { type Page, screenshot, tabTest } from './harness.js';
+import { browserTest, type Page, screenshot, tabTest } from './harness.js';
 import { pageOf } from './page-command.js';
 
 /** Milliseconds after which no screen may show its old state. */
@@ -159,4 +159,19 @@ tabTest('a follower that stores no writes does not count towards the tolerance',
     .press('Enter');
   await press(page, 'Remove');
   await page.getByRole('dialog').getByText('all writes will stop').waitFor();
+});
+
+browserTest('a page whose member is gone links to the same view at the others', async ({ site, open }) => {
+  const member = site.cluster.member('node1');
+  const page = await open('overview', { member });
+  await sees(page, /^Healthy/);
+  await member.kill();
+  await sees(page, 'node1 cannot be reached.');
+  await page.evaluate(`location.hash = '#/schedules?filter=a'`);
+  const link = page.locator('.strip').getByRole('link', { name: 'node2' });
+  await link.and(page.locator('[href*=schedules]')).waitFor();
+  assert.equal(await link.getAttribute('href'), `${site.origin(site.cluster.member('node2'))}/ui/#/schedules?filter=a`);
+  await screenshot(page, 'member-gone');
+  await site.mend();
+  await sees(page, 'No schedules match');
 });

@@ -78,7 +78,7 @@ tabTest('the playground cluster recovers from every fault injected through the w
   await control('Isolate node3').click();
   await page.getByRole('radio', { name: 'Serializable reads' }).click();
   await page
-    .getByText(/^A read from node3 (returned \d+|found no value), although/)
+    .getByText(/^A read from node3 (returned (\d+), although .* had replaced \2\.|found no value)/)
     .first()
     .waitFor();
   assert.match(await verdict.innerText(), /^Not linearizable/);
@@ -88,6 +88,8 @@ tabTest('the playground cluster recovers from every fault injected through the w
   await control('Wipe node4').click();
   await page.getByText('This cluster cannot recover: 2 of its 3 voters lost their data.').waitFor();
   await page.getByRole('radio', { name: 'Linearizable reads' }).click();
+  await click('Heal everything');
+  await sees(page, 'This cluster cannot be healed');
   await sees(page, 'No verdict on the loss');
   await click('Start a new cluster');
   await until(({ phase, members: [, second] }) => phase === 'running' && second?.name === 'node2');

@@ -249,6 +249,8 @@ browserTest(
       'jobs/change-failed': { queue, change: 'retry' },
       'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
       'repeat/remove': { queue, id: 'r' },
+      'repeat/change': { queue, id: 'r', change: 'pause' },
+      'repeat/run': { queue, id: 'r' },
       'schedule/change': { name: 's', change: 'pause' },
       'schedule/trigger': { name: 's' },
       'lock/break': { name: 'l' },
@@ -316,25 +318,26 @@ browserTest(
 
     const page = await open('queues?name=flows/books&job=book');
     await page.getByLabel('Details').getByText('2 of its 3 parts').waitFor();
-    await page.getByRole('table', { name: 'Parts' }).getByRole('row', { name: 'first Removed' }).waitFor();
     await page
-      .getByRole('table', { name: 'Repeats' })
-      .getByRole('row', { name: '0 8 * * MON Europe/Berlin' })
+      .getByRole('table', { name: 'Parts' })
+      .getByRole('row', { name: /first.*Removed/ })
       .waitFor();
+    await page.getByRole('table', { name: 'Repeats' }).getByRole('row', { name: 'Europe/Berlin' }).press('Enter');
     await assertNoMarkup(page);
     await screenshot(page, 'parts-and-repeats');
 
-    await page.getByRole('button', { name: 'Remove the repeat <' }).press('Enter');
+    await press(page, 'Remove');
     await page.getByRole('dialog').waitFor();
     await books.repeat(HTML, { ...plan, pattern: '0 9 * * MON' });
     await press(page, 'Remove the repeat');
     await page.getByText('The repeat has changed meanwhile').waitFor();
-    await page.getByRole('table', { name: 'Repeats' }).getByText('0 9 * * MON').waitFor();
-    await page.getByRole('button', { name: 'Remove the repeat <' }).press('Enter');
+    await page.getByLabel('Details').getByText('0 9 * * MON').waitFor();
+    await press(page, 'Remove');
     await press(page, 'Remove the repeat');
     await page.getByText('Repeat removed.').waitFor();
     assert.deepEqual(await books.repeats(), []);
 
+    await page.evaluate(`location.hash = '#/queues?name=flows/books&job=book'`);
     await page.getByRole('link', { name: 'third' }).click();
     await page.getByLabel('Details').getByRole('link', { name: 'book' }).waitFor();
 

@@ -28,11 +28,14 @@ const recentEvents = signal<readonly DatedEvent[]>([]);
 const latestWatchers = signal<StreamMessage['watchers']>(undefined);
 const latestSlowRequests = signal<StreamMessage['slowRequests']>(undefined);
 const latestAccess = signal<string | undefined>(undefined);
+const latestOthers = signal<Overview['members']>([]);
 const failure = signal<unknown>(undefined);
 
 /** The recent overviews, oldest first. */
 export const samples: ReadonlySignal<readonly TimedOverview[]> = recentOverviews;
 export const overview: ReadonlySignal<Overview | undefined> = computed(() => recentOverviews.value.at(-1)?.overview);
+/** The other members that serve clients. Unlike the overview, they stay known when the stream ends. */
+export const otherMembers: ReadonlySignal<Overview['members']> = latestOthers;
 /** The revision of the serving member's store, or 0 before the first overview. */
 export const revision: ReadonlySignal<number> = computed(() => overview.value?.revision ?? 0);
 /** The recent cluster events, newest first. */
@@ -65,6 +68,8 @@ function receive(message: StreamMessage): void {
   const atMs = Date.now();
   batch(() => {
     markConnected();
+    const { members, selfId } = message.overview;
+    latestOthers.value = members.filter(({ id, clientAddress }) => id !== selfId && clientAddress !== '');
     latestAccess.value = message.access;
     latestWatchers.value = message.watchers;
     latestSlowRequests.value = message.slowRequests;

@@ -18,6 +18,8 @@ const INVISIBLE_CHARACTER = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u
 /** Also matches the characters that Unicode composes or replaces, such as the accent that follows the e of an é. */
 const INVISIBLE_OR_COMPOSING =
   /((?! )[\p{C}\p{Z}\p{DI}\u2800\p{M}\u1160-\u11ff\u2126\u212a\u212b\uf900-\ufaff]|^ | $)/u;
+/** The characters that lay out a text of several lines. */
+export const LAYOUT = ' \n\t';
 const NAMED_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 export function fromBase64(base64: string): Uint8Array {
@@ -43,7 +45,8 @@ function escapeOf(character: string): string {
   return NAMED_ESCAPES[character] ?? (code < 0x80 ? byteEscape(code) : `\\u{${code.toString(16)}}`);
 }
 
-export function piecesOf(shown: TextOrBytes): TextPiece[] {
+/** `plain` has the characters that need no escape, because the view shows them: the line breaks of a document, say. */
+export function piecesOf(shown: TextOrBytes, plain: string = ''): TextPiece[] {
   const text = typeof shown === 'string' ? shown : shown.text;
   const isText = text !== undefined;
   // Text that is not in the usual, composed form would look like another key that is.
@@ -52,13 +55,15 @@ export function piecesOf(shown: TextOrBytes): TextPiece[] {
   const parts = isText ? text.split(escapes) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
   const escaped = isText ? escapeOf : (byte: string): string => byteEscape(byte.charCodeAt(0));
   return parts
-    .map((part, at) => (at % 2 === 0 ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true }))
+    .map((part, at) =>
+      at % 2 === 0 || plain.includes(part) ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true },
+    )
     .filter((piece) => piece.text !== '');
 }
 
 /** Returns the escaped text as one string, for titles, labels and messages. */
-export function visibleText(shown: TextOrBytes): string {
-  return piecesOf(shown)
+export function visibleText(shown: TextOrBytes, plain?: string): string {
+  return piecesOf(shown, plain)
     .map(({ text }) => text)
     .join('');
 }

@@ -2,7 +2,7 @@
 import type { ComponentType, VNode } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { needsLogin } from '../common/calls.js';
-import { resume } from '../common/connection.js';
+import { connection, resume } from '../common/connection.js';
 import { access, useOverviewStream } from '../common/overview.js';
 import { useResource } from '../common/resource.js';
 import { href, route } from '../common/route.js';
@@ -34,7 +34,9 @@ const LOGIN_POLL_MS = 2000;
 const loadedPages = new Map<PageEntry, ComponentType>();
 
 function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
-  const code = useResource(async () => loadedPages.set(entry, await entry.load()).size, []);
+  // A browser remembers a failed import until the next reload, so the import waits until the member is back.
+  const { isUp } = connection.value;
+  const code = useResource(isUp ? async () => loadedPages.set(entry, await entry.load()).size : undefined, [isUp]);
   const [crash] = useErrorBoundary(reportError) as [unknown, unknown];
   const Content = loadedPages.get(entry);
   if (Content && !crash) return <Content />;

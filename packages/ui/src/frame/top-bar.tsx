@@ -6,10 +6,10 @@ import { call } from '../common/calls.js';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
 import { formatAge, formatTime } from '../common/format.js';
-import { HEALTH_LABELS, overview, streamError } from '../common/overview.js';
+import { HEALTH_LABELS, otherMembers, overview, streamError } from '../common/overview.js';
 import { useResource } from '../common/resource.js';
-import { href } from '../common/route.js';
-import { session } from '../common/session.js';
+import { href, route } from '../common/route.js';
+import { endpoint, session } from '../common/session.js';
 import { visibleText } from '../common/text.js';
 import { Button, type Crumb, crumbs, Icon, KeyText, Pill, Status, type Tone } from '../kit/index.js';
 import type { NameColor } from '../protocol/session.js';
@@ -115,6 +115,27 @@ export function CopyNotice(): VNode | null {
   );
 }
 
+/** Links to the same view at the other members. */
+function OtherMembers(): VNode | null {
+  const { protocol } = new URL(endpoint());
+  if (otherMembers.value.length === 0) return null;
+  return (
+    <>
+      {' '}
+      Or open it on another member:{' '}
+      {otherMembers.value.map(({ name, clientAddress }, at) => (
+        <>
+          {at > 0 && ', '}
+          <a href={`${protocol}//${clientAddress}/ui/${href(route.value.page, route.value.params)}`}>
+            <KeyText value={name} />
+          </a>
+        </>
+      ))}
+      .
+    </>
+  );
+}
+
 /** Says why no reports arrive. A call that succeeds meanwhile shows that only the stream is held up. */
 function Outage({ lastHeardAt }: { readonly lastHeardAt: number }): VNode {
   const isPlayground = session.value?.isPlayground;
@@ -141,6 +162,7 @@ function Outage({ lastHeardAt }: { readonly lastHeardAt: number }): VNode {
           ? 'Other requests succeed, so a proxy may be buffering the reports.'
           : `What you see is ${formatAge(now.value - lastHeardAt)} old.`}{' '}
         The page keeps trying.
+        {!responds && !isPlayground && <OtherMembers />}
       </p>
       <Button small onClick={resume}>
         Try now

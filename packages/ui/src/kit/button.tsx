@@ -1,7 +1,7 @@
 /** Buttons. A button waits for its action, reports a failure, and says why it is disabled. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { session } from '../common/session.js';
+import { refusalOf, type Written } from '../common/writes.js';
 import { Icon, type IconName } from './icon.js';
 import { runWithErrorToast, toast } from './toast.js';
 
@@ -12,11 +12,8 @@ export interface ButtonProps {
   /** The name of a button that shows only an icon, or a fuller name than its text. */
   readonly label?: string | undefined;
   readonly small?: boolean | undefined;
-  /**
-   * Whether the action changes the cluster. Read-only mode disables such a button; the server refuses the change
-   * anyway.
-   */
-  readonly writes?: boolean | undefined;
+  /** What the action changes in the cluster. The button is disabled for a user who may not change that. */
+  readonly writes?: Written | boolean | undefined;
   /** A string disables the button, and gives the reason. */
   readonly disabled?: boolean | string | undefined;
   readonly submit?: boolean | undefined;
@@ -28,8 +25,7 @@ export interface ButtonProps {
 export function Button(props: ButtonProps): VNode {
   const { children, kind, icon, label, small, writes, disabled, submit, repeats, onClick } = props;
   const [isBusy, setBusy] = useState(false);
-  const refusal =
-    writes && session.value?.isReadOnly ? (session.value.readOnlyReason ?? 'This page is read-only.') : disabled;
+  const refusal = (writes && refusalOf(writes)) || disabled;
   const reason = typeof refusal === 'string' ? refusal : undefined;
 
   const click = (event: Event): void => {

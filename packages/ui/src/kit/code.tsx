@@ -1,9 +1,11 @@
 /** Shows code, and offers a view's action as code for programs and scripts. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { LAYOUT } from '../common/text.js';
 import { Button, CopyButton } from './button.js';
 import { Dialog } from './dialog.js';
 import { Tabs } from './tabs.js';
+import { Escaped } from './values.js';
 
 /** Maps the name of a language or program, such as `TypeScript`, `curl` or `etcdctl`, to its code. */
 export type Samples = Readonly<Record<string, string>>;
@@ -11,7 +13,9 @@ export type Samples = Readonly<Record<string, string>>;
 export function Code({ text }: { readonly text: string }): VNode {
   return (
     <div class="code">
-      <pre tabIndex={0}>{text}</pre>
+      <pre tabIndex={0}>
+        <Escaped value={text} plain={LAYOUT} />
+      </pre>
       <CopyButton text={text} />
     </div>
   );

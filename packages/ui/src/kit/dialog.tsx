@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../common/calls.js';
-import { Button } from './button.js';
+import { Button, type ButtonProps } from './button.js';
 import { Notice } from './status.js';
 import { toast } from './toast.js';
 
@@ -54,8 +54,8 @@ export interface DialogProps {
   /** The main button's work. The dialog closes when it succeeds, and shows the error when it fails. */
   readonly onAction?: (() => unknown) | undefined;
   readonly danger?: boolean | undefined;
-  /** Whether the action changes the cluster. Default: true. */
-  readonly writes?: boolean | undefined;
+  /** As for a button. Default: true. */
+  readonly writes?: ButtonProps['writes'];
   readonly disabled?: boolean | undefined;
   readonly wide?: boolean | undefined;
   /** Content that stays in view above the buttons, as an error does. */

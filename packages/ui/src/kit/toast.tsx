@@ -8,6 +8,8 @@ import { Icon } from './icon.js';
 interface Options {
   readonly undo?: (() => unknown) | undefined;
   readonly isError?: boolean;
+  /** Whether the message reports work that goes on. It then stays until that work ends. */
+  readonly isProgress?: boolean;
 }
 
 interface Toast extends Options {
@@ -25,7 +27,19 @@ let count = 0;
 
 export function toast(text: string, options: Options = {}): void {
   count += 1;
-  toasts.value = [...toasts.value, { id: count, text, ...options }].slice(-SHOWN_MAX);
+  const others = toasts.value.filter((one) => one.text !== text || one.undo !== undefined);
+  toasts.value = [...others, { id: count, text, ...options }].slice(-SHOWN_MAX);
+}
+
+/** Runs long work, which calls `show` to say how far it has come. */
+export async function withProgress<Result>(work: (show: (text: string) => void) => Promise<Result>): Promise<Result> {
+  const id = ++count;
+  const others = (): readonly Toast[] => toasts.value.filter((one) => one.id !== id);
+  try {
+    return await work((text) => (toasts.value = [...others(), { id, text, isProgress: true }]));
+  } finally {
+    toasts.value = others();
+  }
 }
 
 /** Runs a user's action, and shows its failure as a message. An undo that may succeed later is offered again. */
@@ -42,14 +56,14 @@ export function clearToasts(): void {
   toasts.value = [];
 }
 
-function Message({ id, text, undo, isError = false }: Toast): VNode {
+function Message({ id, text, undo, isError = false, isProgress }: Toast): VNode {
   const [isHeld, setHeld] = useState(false);
   const dismiss = (): void => {
     toasts.value = toasts.value.filter((one) => one.id !== id);
   };
 
   useEffect(() => {
-    if (isHeld) return undefined;
+    if (isHeld || isProgress) return undefined;
     const timer = setTimeout(dismiss, isError || undo ? SHOWN_LONG_MS : SHOWN_MS);
     return () => clearTimeout(timer);
   }, [isHeld]);
@@ -57,13 +71,13 @@ function Message({ id, text, undo, isError = false }: Toast): VNode {
   const [hold, release] = [(): void => setHeld(true), (): void => setHeld(false)];
   return (
     <div
-      class={`toast ${isError ? 'bad' : 'ok'}`}
+      class={`toast ${isError ? 'bad' : isProgress ? 'accent' : 'ok'}`}
       onPointerEnter={hold}
       onPointerLeave={release}
       onFocusIn={hold}
       onFocusOut={release}
     >
-      <Icon name={isError ? 'alert' : 'done'} />
+      <Icon name={isError ? 'alert' : isProgress ? 'info' : 'done'} />
       <p>{text}</p>
       {undo && (
         <button

@@ -18,6 +18,11 @@ function renderPieces(pieces: readonly TextPiece[]): ComponentChildren {
   return pieces.map(({ text, isEscape }) => (isEscape ? <span class="escape">{text}</span> : text));
 }
 
+/** Shows a value or a message, with escapes for all that cannot be seen, except the characters of `plain`. */
+export function Escaped({ value, plain = ' ' }: { readonly value: TextOrBytes; readonly plain?: string }): VNode {
+  return <>{renderPieces(piecesOf(value, plain))}</>;
+}
+
 /** Takes about `length` characters from the start or the end. An escape and a surrogate pair stay whole. */
 function take(pieces: readonly TextPiece[], length: number, side: 'start' | 'end'): TextPiece[] {
   const taken: TextPiece[] = [];

@@ -44,6 +44,8 @@ export interface SearchHit extends KeyRow {
   readonly inKey?: { readonly start: number; readonly end: number } | undefined;
   /** The first match in the value, between the bytes around it. */
   readonly inValue?: readonly [before: JsonBytes, match: JsonBytes, after: JsonBytes] | undefined;
+  /** Whether the value goes on after `inValue`. */
+  readonly isEndCut?: true | undefined;
 }
 
 /** The author and time of a change. A field is missing if the member does not know. */
@@ -93,18 +95,18 @@ export type RestoreRequest = Scope & {
   readonly dropsLeases?: boolean | undefined;
 };
 
-/** Keys that were written after the revision that the user saw. `keys` has the first few. */
-export interface NewerKeys {
+/** A number of keys, of which `keys` has the first few. */
+export interface FirstKeys {
   readonly count: number;
   readonly keys: readonly JsonBytes[];
 }
 
 export interface RestorePreview extends ReadableRevisions {
   /** The keys that stay, because they were written after `seenRevision`. No other field includes them. */
-  readonly newer?: NewerKeys | undefined;
+  readonly newer?: FirstKeys | undefined;
   /** Whether the replaced values may not fit into the history. */
   readonly isFinal: boolean;
-  /** The first differences, from the latest revision to the restored one. */
+  /** The first differences, from the latest revision to the restored one, without the skipped keys. */
   readonly differences: readonly Difference[];
   readonly counts: Readonly<Record<ChangeKind, number>>;
   /** Number of keys that had a lease, and have none now. They are in `counts` only with `dropsLeases`. */
@@ -114,6 +116,8 @@ export interface RestorePreview extends ReadableRevisions {
    * includes them.
    */
   readonly leftAlone: number;
+  /** The keys of `leftAlone`, and without `dropsLeases` those of `leaseGone`. */
+  readonly skippedKeys?: FirstKeys | undefined;
   /** Number of transactions that the restore takes. */
   readonly steps: number;
   /** True if the counting stopped early, so that all figures are lower bounds. */
@@ -223,7 +227,7 @@ export type KeysCalls = {
   };
   /**
    * Makes one transaction. A key that was written after `seenRevision`, the preview's `latest`, is a conflict whose
-   * details are NewerKeys, unless the key already has the value to restore. With `keepsNewer`, such a key stays.
+   * details are FirstKeys, unless the key already has the value to restore. With `keepsNewer`, such a key stays.
    */
   'keys/restore': {
     request: RestoreRequest & {
@@ -237,9 +241,10 @@ export type KeysCalls = {
       readonly revision: number;
       readonly restored: number;
       readonly skipped: number;
+      readonly skippedKeys?: FirstKeys | undefined;
       /** Number of keys that already had the value to restore, if there are any. */
       readonly alreadyRestored?: number | undefined;
-      readonly newer?: NewerKeys | undefined;
+      readonly newer?: FirstKeys | undefined;
       readonly next?: JsonBytes | undefined;
     };
   };

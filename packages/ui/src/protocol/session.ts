@@ -31,6 +31,8 @@ export interface PageSession {
   readonly loginBy?: 'password' | 'certificate' | 'host';
   /** True if the caller has every permission, as everybody has while authentication is disabled. */
   readonly isRoot: boolean;
+  /** The keys that the user may write, with one character per byte. Absent for root, and if they are too many. */
+  readonly writable?: readonly { readonly from: string; readonly end: string }[] | undefined;
   readonly isReadOnly: boolean;
   /** A sentence that says why the page is read-only. */
   readonly readOnlyReason?: string;

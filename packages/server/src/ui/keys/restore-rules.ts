@@ -4,7 +4,7 @@ import { type Key, NO_LEASE } from '@quorate/state-machine';
 import type { Difference } from '@quorate/state-machine/browse/changes';
 import type { BrowseView } from '@quorate/state-machine/browse/view';
 import { isTombstone } from '@quorate/state-machine/keyspace/versions';
-import type { NewerKeys } from '@quorate/ui/protocol/keys';
+import type { FirstKeys } from '@quorate/ui/protocol/keys';
 import { hasRecipePrefix, reasonToSkip } from '../../common/undo-rules.js';
 import { jsonKey } from '../common/bytes.js';
 import type { Scope } from './arguments.js';
@@ -74,6 +74,6 @@ export function stateOf(
   return right !== undefined && Buffer.compare(value, right.value) === 0 ? 'done' : 'newer';
 }
 
-export function newerKeysOf(keys: ReadonlySet<Key>): NewerKeys | undefined {
+export function firstKeysOf(keys: ReadonlySet<Key>): FirstKeys | undefined {
   return keys.size === 0 ? undefined : { count: keys.size, keys: [...keys].slice(0, NAMED_KEYS_MAX).map(jsonKey) };
 }

@@ -20,9 +20,9 @@ import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { inRestoreOrder } from './restore-order.js';
 import {
   deletedDelayOf,
+  firstKeysOf,
   isSkipped,
   isWrittenSince,
-  newerKeysOf,
   type RestoreArguments,
   stateOf,
 } from './restore-rules.js';
@@ -102,15 +102,15 @@ function* planStep(
     readonly [Flag in 'keepsNewer' | 'namesAllNewer']?: boolean | undefined;
   },
   context: PageCallContext,
-): IncrementalTask<{ changes: Difference[]; skipped: number; done: number; newer: Set<Key>; next: Key | undefined }> {
+): IncrementalTask<{ changes: Difference[]; skipped: Set<Key>; done: number; newer: Set<Key>; next: Key | undefined }> {
   const steps = new RestoreSteps();
-  const step = { changes: [] as Difference[], skipped: 0, done: 0, newer: new Set<Key>() };
+  const step = { changes: [] as Difference[], skipped: new Set<Key>(), done: 0, newer: new Set<Key>() };
   // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
   const next = yield* visit(view, given, given.from, {
     visit: (one) => {
       const state = stateOf(view, given, one);
-      if (state === 'skipped' || state === 'done') step[state]++;
-      if (state === 'newer') step.newer.add(one.key);
+      if (state === 'done') step.done++;
+      if (state === 'skipped' || state === 'newer') step[state].add(one.key);
       if (state === 'due') steps.add(one);
       if (state === 'due' && steps.count === 1) step.changes.push(one);
       return steps.count <= 1;
@@ -144,7 +144,7 @@ function* planStep(
   }
   if (given.keepsNewer !== true) {
     yield* findNewer(given.from);
-    if (step.newer.size > 0) throw conflict(CHANGED, newerKeysOf(step.newer));
+    if (step.newer.size > 0) throw conflict(CHANGED, firstKeysOf(step.newer));
   } else if (given.namesAllNewer === true && next === undefined) yield* findNewer('');
 
   if (given.from === '' && next !== undefined) {
@@ -163,7 +163,7 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
       browse(context, function* (view) {
         const counts = { created: 0, changed: 0, deleted: 0 };
         const shown: Difference[] = [];
-        const newer = new Set<Key>();
+        const [newer, skipped] = [new Set<Key>(), new Set<Key>()];
         const withChoice = { ...given, dropsLeases: true };
         const withoutChoice = { ...given, dropsLeases: false };
         const steps = new RestoreSteps();
@@ -172,14 +172,14 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
         const isMore = yield* scanChanges(view, given, '', steps, (one) => {
           const state = stateOf(view, withChoice, one);
           if (state === 'skipped') leftAlone++;
+          if (state === 'skipped' || (state === 'due' && isSkipped(given, one))) skipped.add(one.key);
           if (state === 'newer') newer.add(one.key);
           if (state !== 'due') return;
 
           const { key, left, right } = one;
-          if (!isSkipped(given, one)) {
-            counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
-          }
           if (isSkipped(withoutChoice, one)) leaseGone++;
+          if (skipped.has(key)) return;
+          counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
           if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
           keyBytes += key.length;
         });
@@ -192,7 +192,8 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
           counts,
           leaseGone,
           leftAlone,
-          newer: newerKeysOf(newer),
+          skippedKeys: firstKeysOf(skipped),
+          newer: firstKeysOf(newer),
           steps: steps.count,
           isMore,
           isFinal,
@@ -223,9 +224,10 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
       return {
         revision: result?.revision ?? latest,
         restored: changes.length - overtaken.length,
-        skipped,
+        skipped: skipped.size,
+        skippedKeys: firstKeysOf(skipped),
         alreadyRestored: done || undefined,
-        newer: given.namesAllNewer === true && next !== undefined ? undefined : newerKeysOf(newer),
+        newer: given.namesAllNewer === true && next !== undefined ? undefined : firstKeysOf(newer),
         next: optionalKey(next),
       };
     },

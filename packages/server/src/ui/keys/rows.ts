@@ -55,6 +55,7 @@ export function hitRow(view: BrowseView, { keyValue, inKey, inValue }: StoreHit)
   const part = (first: number, after: number): JsonBytes => jsonBytes(value.subarray(first, after));
   return {
     ...row,
+    isEndCut: end + PREVIEW_BYTES < value.length || undefined,
     inValue: [
       part(utf8Boundary(value, start - MATCH_CONTEXT_BYTES), start),
       part(start, end),

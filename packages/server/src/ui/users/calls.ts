@@ -60,7 +60,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
     const seesAll = isRoot(context);
     const names = seesAll ? auth.users.keys() : [accountOf(keyOf(context.user ?? ''), context).name];
     const page = await listOf(names, request, (user) => userOf(auth, auth.users.get(user) as Account, 1));
-    return { ...page, isEnabled: auth.isEnabled, seesAll };
+    return { ...page, isEnabled: auth.isEnabled, seesAll, hasRoot: auth.users.has('root') };
   }),
   user: read({ name }, (given, context) =>
     userOf(context.door.rights().auth, accountOf(given.name, context), PERMISSIONS_MAX),

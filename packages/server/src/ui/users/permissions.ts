@@ -1,6 +1,7 @@
 /** Describes permissions for people, and adds up those of several roles. */
-import type { Permission as Granted, PermissionType } from '@quorate/state-machine';
+import type { AuthState, Permission as Granted, PermissionType } from '@quorate/state-machine';
 import { clusterPermissionOf } from '@quorate/state-machine/auth/cluster-permissions';
+import { INHERITING_PREFIXES } from '@quorate/state-machine/auth/recipe-keys';
 import { RESULT_KEY_BYTES_MAX } from '@quorate/state-machine/browse/view';
 import {
   type Interval,
@@ -10,9 +11,11 @@ import {
   prefixInterval,
 } from '@quorate/state-machine/keyspace/key-ranges';
 import type { Permission, Permissions } from '@quorate/ui/protocol/users';
+import { toStoredName } from '../../auth/callers.js';
 import { jsonKey } from '../common/bytes.js';
 
 const ALL_KEYS = prefixInterval('');
+const WRITABLE_BYTES_MAX = 64 * 1024;
 
 interface Access extends Interval {
   readonly type: PermissionType;
@@ -77,4 +80,16 @@ export function effectivePermissions(permissions: readonly Granted[], shownMax: 
     .filter((keys) => !both.covers(keyRangeOf(keys)))
     .map((keys): Access => ({ ...keys, type: read.covers(keyRangeOf(keys)) ? 'readwrite' : 'write' }));
   return listOf(permissions, [...reads, ...writes].toSorted(byStart), shownMax);
+}
+
+/** Returns the keys that a user may write, or undefined if the list would be too long to send. */
+export function writableRangesOf({ users, roles }: AuthState, user: string): readonly Interval[] | undefined {
+  const granted = users.get(toStoredName(user))?.roles.flatMap((role) => roles.get(role)?.permissions ?? []) ?? [];
+  const own = granted.filter((one) => isKeyPermission(one) && one.type !== 'read');
+  const bytes = own.reduce((sum, { key, rangeEnd = '' }) => sum + key.length + rangeEnd.length + 32, 0);
+  if (bytes > WRITABLE_BYTES_MAX) return undefined;
+
+  const [ranges, all] = [new KeyRanges(own), new KeyRanges(own)];
+  for (const prefix of INHERITING_PREFIXES) all.addPrefixed(prefix, ranges);
+  return all.within(ALL_KEYS);
 }

@@ -74,5 +74,5 @@ async function firstJobOf(
 ): Promise<JobGroup['first']> {
   const id = await firstIdOfGroup(store, keys.groupPrefix(group.name), signal);
   const job = id === undefined ? undefined : await jobOf(store, keys, id, signal);
-  return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt };
+  return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt, waitsForParts: job.waitsForParts };
 }

@@ -65,6 +65,10 @@ export function mayRead({ door }: PageCallContext, keys: Interval): boolean {
   return door.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
 }
 
+export function hasKey({ door }: PageCallContext, key: string): boolean {
+  return door.store().get(keyOf(key)) !== undefined;
+}
+
 export function countUnderPrefix({ door }: PageCallContext, prefix: string): number {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
   const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));

@@ -7,6 +7,7 @@ import {
   QUEUES_PREFIX,
   QueueKeys,
   queueIn,
+  REPEAT_IDS,
   SCHEDULES_PREFIX,
   scheduleNameOf,
 } from '@quorate/api/internal';
@@ -51,16 +52,19 @@ function visitKeys(context: PageCallContext, prefix: string, visit: (key: Buffer
   });
 }
 
-/** Whether jobs wait without a worker, by the rule of the metric `quorate_queue_unattended_jobs`. */
-function isUnattended(context: PageCallContext, keys: QueueKeys): boolean {
+/** Counts what waits without a worker, by the rule of the metric `quorate_queue_unattended_jobs`. */
+function unattendedOf(context: PageCallContext, keys: QueueKeys): { jobs: number; repeats: number } | undefined {
   const count = (prefix: string): number => countUnderPrefix(context, prefix);
-  const exemptions = [keys.workers, keys.of('claims', ''), keys.paused];
-  return exemptions.every((prefix) => count(prefix) === 0) && count(keys.of('jobs', '')) > count(keys.of('delays', ''));
+  if ([keys.workers, keys.of('claims', ''), keys.paused].some((prefix) => count(prefix) > 0)) return undefined;
+  const undelayed = (ids: string): number => count(keys.of('jobs', ids)) - count(keys.of('delays', ids));
+  const repeats = undelayed(REPEAT_IDS);
+  return { jobs: undelayed('') - repeats, repeats: repeats - count(keys.behind(REPEAT_IDS)) };
 }
 
 async function queueProblemsOf(context: PageCallContext): Promise<Omit<WorkProblems, keyof ScheduleProblems>> {
   const queues = new Tally();
   const unattendedQueues = new Tally();
+  const overdueRepeats = new Tally();
   let failedJobs = 0;
   queues.isMore = await visitKeys(context, QUEUES_PREFIX, (key) => {
     const name = queueIn(key);
@@ -71,10 +75,12 @@ async function queueProblemsOf(context: PageCallContext): Promise<Omit<WorkProbl
     const count = countUnderPrefix(context, keys.of('failed', ''));
     failedJobs += count;
     if (count > 0) queues.add(name);
-    if (isUnattended(context, keys)) unattendedQueues.add(name);
+    const { jobs = 0, repeats = 0 } = unattendedOf(context, keys) ?? {};
+    if (jobs > 0) unattendedQueues.add(name);
+    if (repeats > 0) overdueRepeats.add(name);
   });
-  unattendedQueues.isMore = queues.isMore;
-  return { failedJobs, queues, unattendedQueues };
+  unattendedQueues.isMore = overdueRepeats.isMore = queues.isMore;
+  return { failedJobs, queues, unattendedQueues, overdueRepeats };
 }
 
 async function scheduleProblemsOf(context: PageCallContext): Promise<ScheduleProblems> {

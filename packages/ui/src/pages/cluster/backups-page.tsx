@@ -26,8 +26,6 @@ import { Problems } from './problems.js';
 
 /** Minimum upload lag that is shown, in milliseconds. A shorter lag is normal between uploads. */
 const PENDING_SHOWN_MS = 3000;
-/** Upload lag in milliseconds from which the backup no longer counts as working. */
-const BEHIND_MS = 10_000;
 
 const STATES: Readonly<Record<BackupView['state'], readonly [Tone, string]>> = {
   starting: ['accent', 'Starting'],
@@ -60,8 +58,9 @@ function uploadStateOf({ members, leaderId }: Overview): { tone: Tone; value: st
   if (figures.backup === undefined) return { tone: 'bad', value: 'Stopped', note: 'the leader has no backup settings' };
 
   const { state, pendingMs } = figures.backup;
-  const [tone, value] = state === 'ok' && pendingMs >= BEHIND_MS ? (['warn', 'Behind'] as const) : STATES[state];
   const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes not yet uploaded`;
+  // Only the member knows its upload interval, so only the member can call a backup late.
+  const [tone, value] = state === 'ok' && pending ? (['accent', 'Uploading'] as const) : STATES[state];
   return { tone, value, note: pending ?? (state === 'ok' && 'up to date') };
 }
 

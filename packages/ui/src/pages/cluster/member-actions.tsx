@@ -37,9 +37,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
       action: `Remove ${name}`,
       cost: [
         `${name} will stop, and can rejoin only as a new member with an empty data directory.`,
-        isVoter
-          ? overview.health.voters > 1 && quorumAfter(overview, member, -1)
-          : 'This member is a learner, so the quorum will not change.',
+        isVoter ? quorumAfter(overview, member, -1) : 'This member is a learner, so the quorum will not change.',
         id === overview.leaderId && 'This member is the leader, so writes will pause until a new leader is elected.',
         id === overview.selfId &&
           'This member serves this page, so you will have to reopen the page on another member.',
@@ -55,6 +53,7 @@ function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
       `${leader} holds new writes back, sends ${name} ${lag === 0 ? 'its latest entries' : `the ${formatCount(lag, 'entry', 'entries')} that it lacks`}, and lets it start an election. Writes usually wait for a few round trips and disk syncs.`,
       'No acknowledged write is lost, and watches and leases continue.',
       `If ${name} does not take over within an election timeout, ${leader} remains the leader.`,
+      `If another voter has a higher priority than ${name}, the leadership moves to that voter by itself: within seconds, or after ten minutes if that voter is the present leader.`,
     ],
     done: `${name} is the leader`,
   };
@@ -83,7 +82,10 @@ export function PromoteButton({ overview, member, small }: Props & { readonly sm
       kind={small ? 'quiet' : undefined}
       small={small}
       writes
-      disabled={disabledReasonOf(overview) ?? (isUnresponsive && `${member.name} is not responding.`)}
+      disabled={
+        disabledReasonOf(overview) ??
+        (isUnresponsive ? `${member.name} is not responding.` : member.isStuck && `${member.name} is stuck.`)
+      }
       onClick={() => openChangeDialog(member.isVoter ? 'transfer-leadership' : 'promote', member)}
     >
       {member.isVoter ? 'Make leader' : 'Promote'}
@@ -100,7 +102,10 @@ export function MemberActions({ overview, member }: Props): VNode {
         kind="danger"
         icon="trash"
         writes
-        disabled={disabledReasonOf(overview)}
+        disabled={
+          disabledReasonOf(overview) ??
+          (member.isVoter && overview.health.voters === 1 && 'A cluster cannot lose its last voter.')
+        }
         onClick={() => openChangeDialog('remove', member)}
       >
         Remove
@@ -116,6 +121,12 @@ function close(): void {
 export function ChangeDialog({ overview }: { readonly overview: Overview }): VNode | null {
   useEffect(() => close, []);
   const member = overview.members.find(({ id }) => id === pendingChange.value?.id);
+  const isGone = member === undefined && pendingChange.value !== undefined;
+  useEffect(() => {
+    if (!isGone) return;
+    close();
+    toast('The member has left the cluster.');
+  }, [isGone]);
   if (member === undefined || pendingChange.value === undefined) return null;
 
   const { kind, id } = pendingChange.value;

@@ -2,9 +2,9 @@
 import { CallError, call, type PageRequestOf } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { visibleText } from '../../common/text.js';
-import { toast } from '../../kit/index.js';
+import { toast, withProgress } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { KeyDetails, NewerKeys, Scope } from '../../protocol/keys.js';
+import type { FirstKeys, KeyDetails, Scope } from '../../protocol/keys.js';
 import { toArgument } from './bytes.js';
 import { recordOwnWrite } from './live.js';
 import { atRevision } from './parts.js';
@@ -17,8 +17,8 @@ export interface RestoredKeys {
   readonly revision: number;
   /** Number of keys that are back, including those of an earlier attempt. */
   readonly restored: number;
-  readonly skipped: number;
-  readonly newer: NewerKeys;
+  readonly skipped: FirstKeys;
+  readonly newer: FirstKeys;
   /** Number of keys that `revision` has changed. */
   readonly lastRestored: number;
 }
@@ -28,11 +28,15 @@ function shortName(key: JsonBytes): string {
   return name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name;
 }
 
-/** Returns "a and b have changed", or "a, b, c, d, e, and 7 more have changed". */
-export function haveChanged({ count, keys }: NewerKeys): string {
+/** Returns "a and b", or "a, b, c, d, e, and 7 more". */
+export function namesOf({ count, keys }: FirstKeys): string {
   const names = keys.slice(0, NAMED_KEYS_MAX).map(shortName);
   if (count > names.length) names.push(`${formatNumber(count - names.length)} more`);
-  return `${new Intl.ListFormat('en').format(names)} ${count === 1 ? 'has' : 'have'} changed`;
+  return new Intl.ListFormat('en').format(names);
+}
+
+export function haveChanged(newer: FirstKeys): string {
+  return `${namesOf(newer)} ${newer.count === 1 ? 'has' : 'have'} changed`;
 }
 
 /**
@@ -54,7 +58,11 @@ export async function restore(
   onStep?: (restored: number) => void,
   stop?: AbortSignal,
 ): Promise<RestoredKeys> {
-  const total = { revision: 0, restored: 0, skipped: 0, newer: { count: 0, keys: [] as JsonBytes[] }, lastRestored: 0 };
+  const [skipped, newer] = [
+    { count: 0, keys: [] as JsonBytes[] },
+    { count: 0, keys: [] as JsonBytes[] },
+  ];
+  const total = { revision: 0, restored: 0, skipped, newer, lastRestored: 0 };
   let from: JsonBytes | undefined;
   activeRestores += 1;
 
@@ -64,9 +72,10 @@ export async function restore(
       const step = await call('keys/restore', { ...request, from: from && toArgument(from) });
 
       total.restored += step.restored + (step.alreadyRestored ?? 0);
-      total.skipped += step.skipped;
-      total.newer.count += step.newer?.count ?? 0;
-      total.newer.keys.push(...(step.newer?.keys ?? []));
+      skipped.count += step.skipped;
+      skipped.keys.push(...(step.skippedKeys?.keys ?? []));
+      newer.count += step.newer?.count ?? 0;
+      newer.keys.push(...(step.newer?.keys ?? []));
       // A step that changes nothing returns the latest revision, which may be somebody else's write.
       if (step.restored > 0) {
         total.revision = step.revision;
@@ -79,6 +88,8 @@ export async function restore(
   } catch (error) {
     if (error instanceof Error && (total.restored > 0 || stop?.aborted)) {
       error.message = `The restore stopped after restoring ${formatCount(total.restored, 'key')}: ${error.message}`;
+    } else if (error instanceof CallError && error.code === 'conflict') {
+      error.message = `Nothing was put back: ${error.message}`;
     }
     throw error;
   } finally {
@@ -90,28 +101,35 @@ export async function restore(
 }
 
 /** Says which keys a restore has left, because somebody wrote them since. */
-export function newerSentence(newer: NewerKeys): string {
+export function newerSentence(newer: FirstKeys): string {
   return newer.count === 0
     ? ''
     : ` ${haveChanged(newer)} since, and ${newer.count === 1 ? 'stays as it is' : 'stay as they are'}.`;
 }
 
+/** Names the keys that a restore has not put back, if there are any. */
+export function leftSentences({ newer, skipped }: RestoredKeys): string {
+  const why = ', because of a lease or a TTL, or as records below quorate/.';
+  return newerSentence(newer) + (skipped.count === 0 ? '' : ` Skipped ${namesOf(skipped)}${why}`);
+}
+
 async function undo(scope: Scope, revision: number): Promise<void> {
   const request = { ...scope, revision: revision - 1, seenRevision: revision, keepsNewer: true };
-  const { restored, skipped, newer } = await restore(request);
-  if (skipped + newer.count === 0) return toast('Undone.');
-
-  const leased =
-    skipped === 0 ? '' : ` Skipped ${formatCount(skipped, 'key')} with a lease or a TTL, or below quorate/.`;
-  toast(`Restored ${formatCount(restored, 'key')}.${newerSentence(newer)}${leased} History has the old values.`, {
-    isError: true,
+  const done = await withProgress((show) => {
+    const report = (restored: number): void =>
+      show(`Undoing: ${formatCount(restored, 'key')} so far. Keep this tab open.`);
+    report(0);
+    return restore(request, report);
   });
+  const left = leftSentences(done);
+  if (left === '') toast('Undone.');
+  else toast(`Restored ${formatCount(done.restored, 'key')}.${left} History has the old values.`, { isError: true });
 }
 
 /** Reports a write. With `undoScope`, an Undo button restores these keys to the revision before it. */
-export function toastWrite(text: string, revision: number, undoScope: Scope | undefined): void {
+export function toastWrite(text: string, revision: number, undoScope: Scope | undefined, isError = false): void {
   recordOwnWrite(revision);
-  toast(text, { undo: undoScope && (() => undo(undoScope, revision)) });
+  toast(text, { isError, undo: undoScope && (() => undo(undoScope, revision)) });
 }
 
 /**

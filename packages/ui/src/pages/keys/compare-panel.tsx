@@ -10,7 +10,7 @@ import type { JsonBytes } from '../../protocol/common.js';
 import type { Difference } from '../../protocol/keys.js';
 import { toArgument } from './bytes.js';
 import { Differences } from './differences.js';
-import { Author, atRevision, ChangeTime, type KeyOrPrefix, scopeOf, subjectOf } from './parts.js';
+import { Author, atRevision, ChangeTime, type KeyOrPrefix, scopeOf, subjectOf, writtenOf } from './parts.js';
 import { type Restore, RestoreDialog } from './restore-dialog.js';
 
 const PAGE_KEYS = 200;
@@ -109,11 +109,15 @@ export function ComparePanel({
   const footer = (
     <>
       {isOne && (
-        <Button icon="undo" writes onClick={() => setRestore({ place, revision: before, seenRevision: after })}>
+        <Button
+          icon="undo"
+          writes={writtenOf(place)}
+          onClick={() => setRestore({ place, revision: before, seenRevision: after })}
+        >
           Undo this change…
         </Button>
       )}
-      <Button writes onClick={() => setRestore({ place, revision: before })}>
+      <Button writes={writtenOf(place)} onClick={() => setRestore({ place, revision: before })}>
         Put back as of {atRevision(before)}…
       </Button>
     </>

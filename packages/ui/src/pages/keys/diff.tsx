@@ -1,8 +1,8 @@
 /** Shows how two values differ. A difference that is too long says so, and opens further. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { visibleText } from '../../common/text.js';
-import { Button } from '../../kit/index.js';
+import { LAYOUT } from '../../common/text.js';
+import { Button, Escaped } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { type LinePart, linesOf } from './diff-lines.js';
 
@@ -13,7 +13,7 @@ const TONES: Readonly<Record<string, string>> = { added: 'ok', removed: 'bad' };
 
 function renderPart({ kind, text }: LinePart): ComponentChildren {
   if (kind === 'gap' || kind === 'cut') return <span class={kind}>… {text} …</span>;
-  const visible = text.replaceAll(/[^\t ]+/g, visibleText);
+  const visible = <Escaped value={text} plain={LAYOUT} />;
   return kind === 'marked' ? <mark>{visible}</mark> : visible;
 }
 

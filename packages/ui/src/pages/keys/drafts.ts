@@ -13,16 +13,27 @@ export interface Draft {
 /** The drafts by their key in base64. */
 export const drafts: { value: ReadonlyMap<string, Draft> } = signal(new Map());
 
+/** What the user has typed into the dialog New key. */
+export interface TypedKey {
+  readonly name: string;
+  readonly isHex: boolean;
+  readonly edit: Edit;
+}
+
+/** Set while that dialog is open. */
+export const newKey: { value: TypedKey | undefined } = signal(undefined);
+
 // A user whose login has expired finds the drafts again. Any other user of this tab must not see them.
 let author = session.peek()?.user;
 session.subscribe((next) => {
   if (next === undefined || next.isLoginNeeded || next.user === author) return;
   author = next.user;
   drafts.value = new Map();
+  newKey.value = undefined;
 });
 
 addEventListener('beforeunload', (event) => {
-  if (drafts.value.size > 0) event.preventDefault();
+  if (drafts.value.size > 0 || newKey.value?.edit.text) event.preventDefault();
 });
 
 export function setDraft(key: JsonBytes, draft: Draft | undefined): void {

@@ -6,8 +6,8 @@ import { countedDownSince } from '../../common/clock.js';
 import { formatAge, formatNumber, formatSize } from '../../common/format.js';
 import { type Resource, useResource } from '../../common/resource.js';
 import { navigate, setParams } from '../../common/route.js';
-import { session } from '../../common/session.js';
 import { fromBase64, visibleText } from '../../common/text.js';
+import { refusalOf } from '../../common/writes.js';
 import {
   Button,
   CopyAsCode,
@@ -20,17 +20,18 @@ import {
   Panel,
   PropertyList,
   runWithErrorToast,
+  toast,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
-import { asParam, EMPTY_BYTES, ofBytes, toArgument } from './bytes.js';
+import { asParam, EMPTY_BYTES, ofBytes, ofText, toArgument } from './bytes.js';
 import { deleteKeys } from './deletions.js';
 import { type Draft, drafts, setDraft } from './drafts.js';
-import { errorIn, formatsOf } from './formats.js';
+import { formatsOf } from './formats.js';
 import { useLiveReload } from './live.js';
 import { Author, atRevision, ChangeTime, samplesOf } from './parts.js';
 import { SaveDialog } from './save-dialog.js';
-import { type Edit, editOf, ValueField, valueOf } from './value-field.js';
+import { type Edit, editOf, errorOf, ValueField, valueOf } from './value-field.js';
 
 /** Size of the largest command, which no value can exceed. */
 const FILE_BYTES_MAX = 1.5 * 1024 * 1024;
@@ -78,7 +79,7 @@ function download(name: JsonBytes, value: JsonBytes): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): VNode {
+function Upload({ name, onValue }: { readonly name: JsonBytes; readonly onValue: (value: JsonBytes) => void }): VNode {
   const input = useRef<HTMLInputElement>(null);
   const take = async (element: HTMLInputElement): Promise<void> => {
     const file = element.files?.[0];
@@ -97,7 +98,7 @@ function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): 
       <Button
         kind="quiet"
         small
-        writes
+        writes={{ keys: [name] }}
         icon="upload"
         label="Replace with a file"
         onClick={() => input.current?.click()}
@@ -140,14 +141,16 @@ function useKey(name: JsonBytes, revision: number | undefined): Resource<KeyRead
 /** Returns the unedited value in the chosen format, and the function that turns an edit into a draft. */
 function useEdit(name: JsonBytes, base: KeyDetails | undefined, isPast: boolean): [Edit, (edit: Edit) => void] {
   const value = base?.value ?? EMPTY_BYTES;
-  const [format, setFormat] = useState<Edit['format'] | undefined>(undefined);
+  const [chosen, choose] = useState<{ format: Edit['format']; base64: string } | undefined>(undefined);
+  // Another value may be no JSON, so it gets its own best format.
+  const format = chosen?.format === 'json' && chosen.base64 !== value.base64 ? undefined : chosen?.format;
   const clean = useMemo(
     () => editOf(value, format && formatsOf(value).includes(format) ? format : undefined),
     [value, format],
   );
   const onEdit = (edit: Edit): void => {
     const isClean = edit.text === edit.shown && edit.source.base64 === value.base64;
-    setFormat(edit.format);
+    choose({ format: edit.format, base64: value.base64 });
     if (!isPast) setDraft(name, isClean || base === undefined ? undefined : { base, edit });
   };
   return [clean, onEdit];
@@ -185,9 +188,19 @@ function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; o
     <>
       {value.text !== undefined && <CopyButton text={value.text} label="Copy the value" />}
       <Button kind="quiet" small icon="download" label="Download the value" onClick={() => download(name, value)} />
-      {onUpload && <Upload onValue={onUpload} />}
+      {onUpload && <Upload name={name} onValue={onUpload} />}
     </>
   );
+}
+
+function discard(name: JsonBytes, draft: Draft): void {
+  setDraft(name, undefined);
+  toast('Your edit was discarded.', { undo: () => setDraft(name, draft) });
+}
+
+/** Returns what the editor holds: the value that Save would store, or else the text as it was typed. */
+function editedValueOf(edit: Edit): JsonBytes {
+  return errorOf(edit) === undefined ? valueOf(edit) : ofText(edit.text);
 }
 
 function Footer({
@@ -199,11 +212,16 @@ function Footer({
   return (
     <>
       {onSave && (
-        <Button kind={draft && 'primary'} writes disabled={!draft} onClick={() => draft && onSave(valueOf(draft.edit))}>
+        <Button
+          kind={draft && 'primary'}
+          writes={{ keys: [name] }}
+          disabled={!draft}
+          onClick={() => draft && onSave(valueOf(draft.edit))}
+        >
           Save…
         </Button>
       )}
-      {draft && <Button onClick={() => setDraft(name, undefined)}>Discard</Button>}
+      {draft && <Button onClick={() => discard(name, draft)}>Discard</Button>}
       <span class="grow" />
       <Button icon="history" label="History of this key" onClick={() => navigate('history', asParam('key', name))}>
         History
@@ -213,7 +231,7 @@ function Footer({
           kind="danger"
           icon="trash"
           label="Delete this key"
-          writes
+          writes={{ keys: [name] }}
           onClick={async () =>
             (await deleteKeys([{ key: name, modRevision: found.modRevision }])) && setDraft(name, undefined)
           }
@@ -231,7 +249,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
   const isPast = revision !== undefined;
   const draft = isPast ? undefined : drafts.value.get(name.base64);
   const base = draft?.base ?? found;
-  const value = base?.value ?? EMPTY_BYTES;
+  const value = useMemo(() => (draft ? editedValueOf(draft.edit) : (base?.value ?? EMPTY_BYTES)), [draft, base]);
 
   const [saved, setSaved] = useState<{ base: KeyDetails; value: JsonBytes } | undefined>(undefined);
   const [clean, onEdit] = useEdit(name, base, isPast);
@@ -239,7 +257,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
 
   // The response to Save may be lost. The key then has the draft's value, and nothing is left to save.
   useEffect(() => {
-    if (draft === undefined || errorIn(draft.edit.text, draft.edit.format) !== undefined) return;
+    if (draft === undefined || errorOf(draft.edit) !== undefined) return;
     if (found?.value?.base64 === valueOf(draft.edit).base64) setDraft(name, undefined);
   }, [found?.modRevision]);
 
@@ -268,7 +286,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
                 edit={draft?.edit ?? clean}
                 onEdit={onEdit}
                 isDirty={draft !== undefined}
-                isReadOnly={isPast || session.value?.isReadOnly === true}
+                isReadOnly={isPast || refusalOf({ keys: [name] }) !== undefined}
                 actions={<Tools name={name} value={value} onUpload={onSave} />}
               />
             )}

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { visibleText } from '../../common/text.js';
-import { Button, type Column, Flash, Icon, KeyText, Pill, Table, Time } from '../../kit/index.js';
+import { Button, type Column, Escaped, Flash, Icon, KeyText, Pill, Table, Time } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { FolderRow, SearchHit, Size } from '../../protocol/keys.js';
 import { asParam, ofRaw, param, rawOf } from './bytes.js';
@@ -30,16 +30,6 @@ export function openFolder(prefix: JsonBytes): void {
   });
 }
 
-/**
- * Escapes an excerpt word by word. visibleText() would escape a space at either end, which an excerpt has only by
- * chance.
- */
-function excerpt(bytes: JsonBytes): string {
-  return bytes.text === undefined
-    ? visibleText(bytes)
-    : bytes.text.replaceAll(/\s+/g, ' ').replaceAll(/[^ ]+/g, visibleText);
-}
-
 function Value({ row }: { readonly row: SearchHit }): VNode {
   if (row.inValue !== undefined) {
     const [before, match, after] = row.inValue;
@@ -47,15 +37,23 @@ function Value({ row }: { readonly row: SearchHit }): VNode {
     return (
       <span class="mono muted">
         {isCut && '…'}
-        {excerpt(before)}
-        <mark>{excerpt(match)}</mark>
-        {excerpt(after)}
+        <Escaped value={before} />
+        <mark>
+          <Escaped value={match} />
+        </mark>
+        <Escaped value={after} />
+        {row.isEndCut && '…'}
       </span>
     );
   }
 
   if (row.preview.text === undefined) return <span class="muted">binary</span>;
-  return <span class="mono muted">{excerpt(row.preview)}</span>;
+  return (
+    <span class="mono muted">
+      <Escaped value={row.preview} />
+      {rawOf(row.preview).length < row.bytes && '…'}
+    </span>
+  );
 }
 
 function Name({
@@ -68,8 +66,10 @@ function Name({
   readonly isGone: boolean;
 }): VNode {
   const raw = rawOf(nameOf(row));
-  const match = 'key' in row && raw.length < 200 ? row.inKey : undefined;
-  const part = (start: number, end?: number): string => excerpt(ofRaw(raw.slice(start, end)));
+  // A mark could split an escape, so only a name that needs none gets one.
+  const shown = ofRaw(raw.slice(skipped) || raw);
+  const match = 'key' in row && raw.length < 200 && visibleText(shown) === shown.text ? row.inKey : undefined;
+  const part = (start: number, end?: number): string => visibleText(ofRaw(raw.slice(start, end)), ' ');
 
   return (
     <span class={isGone ? 'keys-name gone' : 'keys-name'}>
@@ -84,7 +84,7 @@ function Name({
         </span>
       ) : (
         // A key that equals the prefix has no name of its own.
-        <KeyText value={ofRaw(raw.slice(skipped) || raw)} />
+        <KeyText value={shown} />
       )}
       {isGone && <Pill tone="bad">deleted</Pill>}
       {drafts.value.has(idOf(row)) && 'key' in row && <Pill tone="warn">not saved</Pill>}
@@ -172,7 +172,7 @@ export function KeyTable(props: KeyTableProps): VNode {
     if (await deleteKeys(selected)) choose(new Set());
   };
   const actions = (
-    <Button kind="danger" icon="trash" writes onClick={remove}>
+    <Button kind="danger" icon="trash" writes={{ keys: selected.map(nameOf) }} onClick={remove}>
       Delete {formatCount(selected.length, 'key')}
     </Button>
   );

@@ -1,6 +1,6 @@
 /** The Keys page: folders, search, and one key in a panel, now or at a past revision. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { persistedSignal } from '../../common/preferences.js';
 import { href, navigate, route, setParams } from '../../common/route.js';
@@ -21,6 +21,7 @@ import {
 import type { JsonBytes } from '../../protocol/common.js';
 import { asParam, EMPTY_BYTES, ofRaw, ofText, param, rawOf } from './bytes.js';
 import { deleteFolder } from './deletions.js';
+import { newKey } from './drafts.js';
 import { KeyPanel } from './key-panel.js';
 import { idOf, KeyTable, type ListingRow, nameOf, Paging } from './key-table.js';
 import {
@@ -33,7 +34,7 @@ import {
   useSizes,
 } from './listing.js';
 import { type StableRows, useStableRows } from './live.js';
-import { NewKey } from './new-key.js';
+import { NewKey, openNewKey } from './new-key.js';
 import { atRevision, samplesOf } from './parts.js';
 import { BackInTime, PastRevisionBanner, usePastRevision } from './past.js';
 
@@ -150,7 +151,9 @@ function SearchTable({
         const footer = (
           <>
             <span role="status">
-              {isDone ? `${formatCount(hits.length, 'hit')} in ${next ? 'the next ' : ''}${count}` : progress}
+              {isDone
+                ? `${formatCount(hits.length, 'hit')}${next || listed.from ? ' on this page,' : ''} in ${count}`
+                : progress}
             </span>
             {again}
             <Paging next={isDone ? next : undefined} />
@@ -236,10 +239,8 @@ function Toolbar({
   );
 }
 
-function Actions(
-  props: ListingQuery & { keys: number | undefined; latest: number | undefined; onCreate: () => void },
-): VNode {
-  const { prefix, revision, keys, latest, onCreate } = props;
+function Actions(props: ListingQuery & { keys: number | undefined; latest: number | undefined }): VNode {
+  const { prefix, revision, keys, latest } = props;
   return (
     <>
       <Button
@@ -258,12 +259,17 @@ function Actions(
               kind="quiet"
               icon="trash"
               label="Delete this folder"
-              writes
+              writes={{ all: prefix }}
               disabled={!keys}
               onClick={() => deleteFolder(prefix)}
             />
           )}
-          <Button kind={param('key') ? undefined : 'primary'} icon="plus" writes onClick={onCreate}>
+          <Button
+            kind={param('key') ? undefined : 'primary'}
+            icon="plus"
+            writes={{ some: prefix }}
+            onClick={() => openNewKey(prefix)}
+          >
             New key
           </Button>
         </>
@@ -289,7 +295,6 @@ export function KeysPage(): VNode {
     isCovered,
   });
 
-  const [isCreating, setCreating] = useState(false);
   const path = useMemo(() => crumbsOf(prefix, separators), [prefix.base64, typed, revision]);
   const isRoot = prefix.base64 === '';
   const keys = resource.isLoading ? undefined : folder?.keys;
@@ -302,7 +307,7 @@ export function KeysPage(): VNode {
       title={isRoot ? 'Keys' : <KeyText value={prefix} />}
       summary={keys !== undefined && <Flash key={prefix.base64} value={formatCount(keys, 'key')} />}
       path={path}
-      actions={<Actions {...listed} keys={keys} latest={folder?.latest} onCreate={() => setCreating(true)} />}
+      actions={<Actions {...listed} keys={keys} latest={folder?.latest} />}
       past={revision !== undefined && <PastRevisionBanner place={{ prefix, key }} revision={revision} />}
       panel={key && <KeyPanel key={key.base64} name={key} revision={revision} />}
     >
@@ -319,7 +324,7 @@ export function KeysPage(): VNode {
       ) : (
         <SearchTable key={prefix.base64} listed={listed} text={search} where={where} />
       )}
-      {isCreating && <NewKey prefix={prefix} onClose={() => setCreating(false)} />}
+      {newKey.value && <NewKey typed={newKey.value} />}
     </Page>
   );
 }

@@ -1,19 +1,32 @@
 /** The dialog that creates a key. It never replaces a key that exists. */
 import type { VNode } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { revision } from '../../common/overview.js';
 import { setParams } from '../../common/route.js';
 import { Dialog, Field } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { asParam, EMPTY_BYTES, ofBytes, ofText } from './bytes.js';
 import { saveKey } from './changes.js';
+import { newKey, type TypedKey } from './drafts.js';
 import { bytesOfHex, formatValue, hexError } from './formats.js';
 import { editOf, ValueField, valueOf } from './value-field.js';
 
-export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readonly onClose: () => void }): VNode {
-  const [isHex, setHex] = useState(prefix.text === undefined);
-  const [name, setName] = useState(prefix.text ?? formatValue(prefix, 'hex'));
-  const [edit, setEdit] = useState(editOf(EMPTY_BYTES));
+/** Whether a text field can hold the name. It would drop a line break. */
+function isTypable({ text }: JsonBytes): boolean {
+  return text !== undefined && !/[\r\n]/.test(text);
+}
+
+function nameIn(key: JsonBytes, isHex: boolean): Omit<TypedKey, 'edit'> {
+  return { isHex, name: isHex ? formatValue(key, 'hex').replaceAll(/\s+/g, ' ') : (key.text ?? '') };
+}
+
+export function openNewKey(prefix: JsonBytes): void {
+  newKey.value = { ...nameIn(prefix, !isTypable(prefix)), edit: editOf(EMPTY_BYTES) };
+}
+
+export function NewKey({ typed }: { readonly typed: TypedKey }): VNode {
+  const { name, isHex, edit } = typed;
+  const change = (changes: Partial<TypedKey>): unknown => (newKey.value = { ...typed, ...changes });
   const error = isHex ? hexError(name) : undefined;
   const key = isHex ? ofBytes(bytesOfHex(name)) : ofText(name);
 
@@ -26,19 +39,15 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
     setParams(asParam('key', key));
   };
 
-  const switchForm = (): void => {
-    setName(isHex ? (key.text ?? '') : formatValue(key, 'hex').replaceAll(/\s+/g, ' '));
-    setHex(!isHex);
-  };
-
   return (
     <Dialog
       title="New key"
       action="Create key"
       disabled={key.base64 === '' || error !== undefined}
+      writes={key.base64 === '' || { keys: [key] }}
       isDirty={edit.text !== ''}
       onAction={create}
-      onClose={onClose}
+      onClose={() => (newKey.value = undefined)}
     >
       <Field label="Key" error={error}>
         <input
@@ -46,14 +55,19 @@ export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readon
           value={name}
           spellcheck={false}
           autocapitalize="off"
-          onInput={(event) => setName(event.currentTarget.value)}
+          onInput={(event) => change({ name: event.currentTarget.value })}
         />
       </Field>
       <label class="row label">
-        <input type="checkbox" checked={isHex} onChange={switchForm} />
+        <input
+          type="checkbox"
+          checked={isHex}
+          disabled={isHex && !isTypable(key)}
+          onChange={() => change(nameIn(key, !isHex))}
+        />
         Type the name in hex
       </label>
-      <ValueField edit={edit} onEdit={setEdit} isNew />
+      <ValueField edit={edit} onEdit={(next) => change({ edit: next })} isNew />
     </Dialog>
   );
 }

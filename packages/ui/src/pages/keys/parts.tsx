@@ -4,6 +4,7 @@ import { formatNumber } from '../../common/format.js';
 import type { Params } from '../../common/route.js';
 import { endpoint, session } from '../../common/session.js';
 import { shellQuote } from '../../common/text.js';
+import type { Written } from '../../common/writes.js';
 import { KeyText, type Samples, Status, Time } from '../../kit/index.js';
 import type { BytesArgument, JsonBytes } from '../../protocol/common.js';
 import type { Authorship, ChangeKind, Scope } from '../../protocol/keys.js';
@@ -17,6 +18,10 @@ export interface KeyOrPrefix {
 
 export function scopeOf({ prefix, key }: KeyOrPrefix): Scope {
   return key === undefined ? { prefix: toArgument(prefix) } : { keys: [toArgument(key)] };
+}
+
+export function writtenOf({ prefix, key }: KeyOrPrefix): Written {
+  return key === undefined ? { some: prefix } : { keys: [key] };
 }
 
 /** Returns the arguments with which `keys/changes` lists this place. */

@@ -9,7 +9,7 @@ import { Button, Time, toast } from '../../kit/index.js';
 import type { ReadableRevisions } from '../../protocol/keys.js';
 import { numberParam } from './bytes.js';
 import { useLiveReload } from './live.js';
-import { type KeyOrPrefix, paramsOf } from './parts.js';
+import { type KeyOrPrefix, paramsOf, writtenOf } from './parts.js';
 import { RestoreDialog } from './restore-dialog.js';
 
 /** Returns the revision in the URL. A time in the URL is replaced by its revision. */
@@ -105,7 +105,7 @@ export function PastRevisionBanner({
       >
         Compare with now
       </Button>
-      <Button small icon="undo" writes onClick={() => setRestoring(true)}>
+      <Button small icon="undo" writes={writtenOf(place)} onClick={() => setRestoring(true)}>
         Put back…
       </Button>
       <Button small onClick={() => setParams({ revision: undefined })}>

@@ -6,8 +6,16 @@ import { formatCount, formatNumber } from '../../common/format.js';
 import { useCall, useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
 import { AllDone, Button, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
-import type { NewerKeys, RestorePreview, Scope } from '../../protocol/keys.js';
-import { haveChanged, newerSentence, type RestoredKeys, restore, toastWrite } from './changes.js';
+import type { FirstKeys, RestorePreview, Scope } from '../../protocol/keys.js';
+import {
+  haveChanged,
+  leftSentences,
+  namesOf,
+  newerSentence,
+  type RestoredKeys,
+  restore,
+  toastWrite,
+} from './changes.js';
 import { Differences } from './differences.js';
 import { atRevision, type KeyOrPrefix, KeyOrPrefixName, scopeOf } from './parts.js';
 
@@ -31,7 +39,8 @@ function MultiTransactionNotice({ steps, isMore }: RestorePreview): VNode {
     <Notice tone="warn" title="This restore is too large for one transaction.">
       It takes {isMore ? 'at least ' : ''}
       {formatNumber(steps)} transactions, and clients see the keys come back step by step. Keep this tab open. If a step
-      fails or you cancel, the earlier steps are not rolled back.
+      fails or you cancel, the earlier steps are not rolled back. A program that writes a key after its step overwrites
+      it again.
     </Notice>
   );
 }
@@ -54,7 +63,7 @@ function FinalNotice(): VNode {
 
 /** The choice after a refusal. The main button waits for it, so that another click cannot overwrite the newer keys. */
 function Refusal(props: {
-  newer: NewerKeys;
+  newer: FirstKeys;
   isOn: boolean;
   onChange: (isOn: boolean) => void;
   onPreview: () => void;
@@ -97,10 +106,10 @@ function EndedLeases({
   );
 }
 
-function SkippedKeysNotice({ count }: { count: number }): VNode {
+function SkippedKeysNotice(skipped: FirstKeys): VNode {
   return (
-    <Notice tone="warn" title={`This skips ${formatCount(count, 'key')}.`}>
-      Locks, sessions and other keys that have a lease or a TTL stay as they are. So do the records below{' '}
+    <Notice tone="warn" title={`This skips ${formatCount(skipped.count, 'key')}: ${namesOf(skipped)}.`}>
+      Locks, sessions and other keys that have or had a lease or a TTL stay as they are. So do the records below{' '}
       <code>quorate/</code>.
     </Notice>
   );
@@ -127,7 +136,7 @@ function actionOf(preview: RestorePreview | undefined): string {
 function Preview(props: Restore & { data: RestorePreview; progress: number | undefined; leaseChoice: VNode }): VNode {
   const { data, revision, seenRevision, progress, leaseChoice } = props;
   const { differences, newer } = data;
-  if (differences.length + data.leftAlone === 0 && newer === undefined && !data.isMore) {
+  if (differences.length + data.leftAlone + data.leaseGone === 0 && newer === undefined && !data.isMore) {
     return (
       <AllDone title="Nothing differs">
         {seenRevision === undefined
@@ -146,7 +155,7 @@ function Preview(props: Restore & { data: RestorePreview; progress: number | und
       {data.isFinal && <FinalNotice />}
       {data.isMore && <PartialPreviewNotice />}
       {data.steps > 1 && <MultiTransactionNotice {...data} />}
-      {data.leftAlone > 0 && <SkippedKeysNotice count={data.leftAlone} />}
+      {data.skippedKeys && <SkippedKeysNotice {...data.skippedKeys} />}
       {data.leaseGone > 0 && leaseChoice}
       {differences.length > 0 && (
         <Differences differences={differences} before={seenRevision ?? data.latest} after={revision} isRestore />
@@ -156,18 +165,19 @@ function Preview(props: Restore & { data: RestorePreview; progress: number | und
   );
 }
 
-function report({ restored, newer, lastRestored, revision }: RestoredKeys, undoScope: Scope | undefined): void {
-  const text = `Put back ${formatCount(restored, 'key')}.${newerSentence(newer)}`;
+function report(done: RestoredKeys, undoScope: Scope | undefined): void {
+  const [{ restored, lastRestored, revision }, left] = [done, leftSentences(done)];
+  const text = `Put back ${formatCount(restored, 'key')}.${left}`;
   // Undo takes back one transaction.
-  if (restored > 0 && restored === lastRestored && undoScope) toastWrite(text, revision, undoScope);
-  else toast(text, { isError: newer.count > 0 });
+  if (restored > 0 && restored === lastRestored) toastWrite(text, revision, undoScope, left !== '');
+  else toast(text, { isError: left !== '' });
 }
 
 export function RestoreDialog(props: Restore & { readonly onClose: () => void }): VNode {
   const { place, revision, seenRevision, onClose } = props;
   const [dropsLeases, setDropsLeases] = useState(false);
   const [round, setRound] = useState(0);
-  const [refusal, setRefusal] = useState<{ newer: NewerKeys; isOn: boolean } | undefined>(undefined);
+  const [refusal, setRefusal] = useState<{ newer: FirstKeys; isOn: boolean } | undefined>(undefined);
   const [progress, setProgress] = useState<number | undefined>(undefined);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
@@ -200,7 +210,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
     } catch (error) {
       setProgress(undefined);
       if (error instanceof CallError && error.code === 'conflict' && error.details !== undefined) {
-        setRefusal({ newer: error.details as NewerKeys, isOn: false });
+        setRefusal({ newer: error.details as FirstKeys, isOn: false });
       }
       throw error;
     }

@@ -1,8 +1,8 @@
 /** A text area for a value, with a switch between text, JSON and hex. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useMemo, useRef, useState } from 'preact/hooks';
-import { fromBase64 } from '../../common/text.js';
-import { Button, Segmented, toast } from '../../kit/index.js';
+import { fromBase64, LAYOUT, piecesOf } from '../../common/text.js';
+import { Button, Code, Segmented, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { ofBytes, ofText } from './bytes.js';
 import {
@@ -37,12 +37,17 @@ function isIndented({ source, format, shown }: Edit): boolean {
   return format === 'json' && shown !== source.text;
 }
 
+/** Text that the user has not touched can still be invalid JSON, after a switch of the format. */
+export function errorOf({ format, shown, text }: Edit): string | undefined {
+  return text === shown && format !== 'json' ? undefined : errorIn(text, format);
+}
+
 /** Returns the edited value. Throws if the text does not fit its format. */
 export function valueOf(edit: Edit): JsonBytes {
   const { source, format, shown, text } = edit;
-  if (text === shown) return source;
-  const error = errorIn(text, format);
+  const error = errorOf(edit);
   if (error !== undefined) throw new Error(error);
+  if (text === shown) return source;
   if (format === 'hex') return ofBytes(bytesOfHex(text));
   return ofText(isIndented(edit) ? withSpacingOf(source.text ?? '', text) : text);
 }
@@ -127,6 +132,18 @@ function Parts({ part }: { readonly part: Part }): VNode {
   );
 }
 
+/** A text area can show no escapes, so a text that needs some is shown a second time. */
+function HiddenCharacters({ text }: { readonly text: string }): VNode | null {
+  const isHiding = useMemo(() => piecesOf(text, LAYOUT).some(({ isEscape }) => isEscape), [text]);
+  if (!isHiding) return null;
+  return (
+    <>
+      <p class="label toned warn">This value has characters that cannot be seen above. With escapes, it reads:</p>
+      <Code text={text} />
+    </>
+  );
+}
+
 export function ValueField(props: {
   readonly edit: Edit;
   readonly onEdit: (edit: Edit) => void;
@@ -139,7 +156,7 @@ export function ValueField(props: {
   const { edit, onEdit, isReadOnly = false, isDirty = false, isNew = false, actions } = props;
   const { format, text, shown } = edit;
   const id = useId();
-  const error = useMemo(() => (text === shown ? undefined : errorIn(text, format)), [text, shown, format]);
+  const error = useMemo(() => errorOf(edit), [text, shown, format]);
   // A text area turns every carriage return into a line feed.
   const wouldChange = useMemo(() => shown.includes('\r'), [shown]);
 
@@ -184,6 +201,7 @@ export function ValueField(props: {
         onInput={(event) => onEdit({ ...edit, text: part.replace(event.currentTarget.value) })}
       />
       {part.count > 1 && <Parts part={part} />}
+      {printable === '' && <HiddenCharacters text={part.text} />}
       {printable !== '' && text === shown && (
         <>
           <p class="label">Printable characters{isLarge && ' of the first 100 kB'}</p>

@@ -128,15 +128,16 @@ function RoleList(): VNode {
 
 const AUTH_OFF_TEXT = 'Any client can read and change every key.';
 
-function enableAuthCommands(): string {
-  return `quorate user add root --endpoint ${endpoint()}\nquorate auth enable --endpoint ${endpoint()}`;
+function enableAuthCommands(hasRoot: boolean): string {
+  const commands = [...(hasRoot ? [] : ['user add root']), 'auth enable'];
+  return commands.map((command) => `quorate ${command} --endpoint ${endpoint()}`).join('\n');
 }
 
 export function UsersPage(): VNode {
   const { tab, user, role, filter, after } = route.value.params;
   const isRoles = tab === 'roles';
   const users = useCall('users', isRoles ? {} : namesRequest(), SLOW_POLLING);
-  const { isEnabled = true, seesAll = true, total } = users.data ?? {};
+  const { isEnabled = true, seesAll = true, hasRoot = false, total } = users.data ?? {};
   const panel = isRoles
     ? role && <RolePanel key={role} name={role} />
     : user && <UserPanel key={user} name={user} isEnabled={isEnabled} />;
@@ -144,7 +145,7 @@ export function UsersPage(): VNode {
   if (!isEnabled && total === 0 && (tab ?? filter ?? after) === undefined) {
     return (
       <Page title="Users and roles">
-        <NothingYet icon="user" title="Authentication is disabled" samples={{ quorate: enableAuthCommands() }}>
+        <NothingYet icon="user" title="Authentication is disabled" samples={{ quorate: enableAuthCommands(false) }}>
           {AUTH_OFF_TEXT} To restrict access, add the root user and enable authentication. No restart is needed.
         </NothingYet>
       </Page>
@@ -161,8 +162,8 @@ export function UsersPage(): VNode {
       {!isEnabled && (
         <Notice tone="warn" title={`Authentication is disabled. ${AUTH_OFF_TEXT}`}>
           <div class="stack">
-            <p>These permissions apply once the user root exists and you enable authentication:</p>
-            <Code text={enableAuthCommands()} />
+            <p>These permissions apply once {!hasRoot && 'the user root exists and '}you enable authentication:</p>
+            <Code text={enableAuthCommands(hasRoot)} />
           </div>
         </Notice>
       )}

@@ -7,8 +7,11 @@ import { setParams } from '../../common/route.js';
 import { Button, confirm, Dialog, Field, KeyText, toast } from '../../kit/index.js';
 import type { JobState } from '../../protocol/work.js';
 import { problemOf } from './job-value.js';
+import { PART_REMOVAL } from './parts.js';
 import { randomId } from './same-guard.js';
 
+/** The longest delay that the server accepts. */
+const DELAY_SECONDS_MAX = 9_000_000_000;
 const CHANGES = {
   retry: {
     verb: 'Retry',
@@ -58,7 +61,11 @@ function confirmChange(
           This applies only to the group <KeyText value={group} wrap />. Its jobs in other states stay.
         </p>
       )}
-      {change === 'remove' && <p>Any pending parts of these jobs are deleted too.</p>}
+      <p>
+        {change === 'remove'
+          ? `Any pending parts of these jobs are deleted too. These jobs may be parts themselves. ${PART_REMOVAL}`
+          : 'Failed parts in other queues are not retried. Retry them first, or their jobs fail again.'}
+      </p>
       <p>{effect} Stay on this queue's page until the end, because leaving it stops the work.</p>
     </>
   );
@@ -129,13 +136,14 @@ export function ListActions({
   }
 
   if (count === 0 || (state !== 'failed' && group === undefined)) return null;
+  const writes = { some: `${scope.queue}/` };
   return (
     <div class="row">
-      <Button writes icon="trash" onClick={() => changeAll('remove')}>
+      <Button writes={writes} icon="trash" onClick={() => changeAll('remove')}>
         Remove all
       </Button>
       {state === 'failed' && (
-        <Button writes icon="retry" onClick={() => changeAll('retry')}>
+        <Button writes={writes} icon="retry" onClick={() => changeAll('retry')}>
           Retry all
         </Button>
       )}
@@ -158,7 +166,7 @@ export function AddJob(props: {
   const problem = problemOf(fields.json);
 
   const add = async (): Promise<void> => {
-    const [delayMs, priority] = [1000 * Number(fields.delay), Number(fields.priority)];
+    const [delayMs, priority] = [Math.round(1000 * Number(fields.delay)), Number(fields.priority)];
     const { id, isRepeat } = await call('job/add', {
       queue: props.queue,
       json: fields.json,
@@ -200,7 +208,7 @@ export function AddJob(props: {
       </Field>
       <div class="work-pair">
         <Field label="Delay in seconds">
-          <input type="number" min={0} placeholder="0" {...bound('delay')} />
+          <input type="number" min={0} max={DELAY_SECONDS_MAX} step="any" placeholder="0" {...bound('delay')} />
         </Field>
         <Field label="Priority" hint="Higher starts first.">
           <input type="number" min={-2_097_152} max={2_097_152} placeholder="0" {...bound('priority')} />

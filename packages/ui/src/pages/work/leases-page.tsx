@@ -35,7 +35,7 @@ import {
   sampleProgram,
 } from './parts.js';
 
-const DELAY_KEY = /.\/delays\/./s;
+const DELAY_KEY = /.\/delays\/(?!~repeat\/)./s;
 
 const PURPOSES: readonly (readonly [RegExp, string])[] = [
   [/\/\.queue\/workers\/[0-9a-f]+$/, 'Worker of a queue'],
@@ -43,11 +43,13 @@ const PURPOSES: readonly (readonly [RegExp, string])[] = [
   [/^quorate\/schedules\/.*\/requests\/[0-9a-f]+$/s, 'Request for a run'],
   [/^quorate\/schedules\//, 'Run of a schedule'],
   [/^quorate\/once\//, 'Ids of writes'],
+  [/.\/delays\/~repeat\//s, 'Wait of a repeat'],
   [/^quorate\/limits\//, 'Rate limit'],
 ];
 
 /** Infers a lease's purpose from its first key. */
-function purposeOf({ id, keys, isOfKey }: Lease): string | undefined {
+function purposeOf({ id, keys, isOfKey, isLogout }: Lease): string | undefined {
+  if (isLogout) return 'Logout';
   const key = keys[0]?.text ?? '';
   const known = PURPOSES.find(([pattern]) => pattern.test(key))?.[1];
   if (isOfKey && DELAY_KEY.test(key)) return 'Delay of a job';
@@ -120,7 +122,8 @@ function confirmRevocation(lease: Lease): Promise<boolean> {
         </p>
         {(hasDelays || (lease.isOfKey && keyCount > lease.keys.length)) && (
           <Notice tone="warn" title={`Delayed jobs ${hasDelays ? 'will' : 'may'} start now.`}>
-            Each key below a queue's <code>delays/</code> holds one job back. To cancel a job, remove it from its queue.
+            Each key below a queue's <code>delays/</code> holds one job back. A job with pending parts goes on waiting
+            for them. To cancel a job, remove it from its queue.
           </Notice>
         )}
         <Keys lease={lease} />
@@ -149,7 +152,12 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
     etcdctl: `etcdctl --endpoints ${endpoint()} lease timetolive --keys -- ${id}`,
   });
   const footer = shown && (
-    <Button writes icon="trash" onClick={() => revoke(shown)}>
+    <Button
+      writes={{ keys: shown.keys }}
+      disabled={shown.isLogout && 'This lease keeps a logged-out login from working again.'}
+      icon="trash"
+      onClick={() => revoke(shown)}
+    >
       Revoke
     </Button>
   );

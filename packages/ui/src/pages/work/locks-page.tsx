@@ -21,6 +21,7 @@ import {
   Time,
   toast,
 } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
 import type { Lock, LockWaiter } from '../../protocol/work.js';
 import {
   Countdown,
@@ -99,9 +100,10 @@ function WaiterList(props: {
   readonly places: readonly LockWaiter[];
   readonly count: number;
   readonly loadedAt: number;
+  readonly name?: JsonBytes;
   readonly onBreak?: ((holder: LockWaiter) => Promise<void>) | undefined;
 }): VNode {
-  const { title, places, count, loadedAt, onBreak } = props;
+  const { title, places, count, loadedAt, name = '', onBreak } = props;
   const summary =
     count === 0 ? 'nobody' : count > places.length && `the first ${places.length} of ${formatNumber(count)}`;
 
@@ -118,7 +120,7 @@ function WaiterList(props: {
               <a href={href('leases', { id: place.lease.id })}>Lease</a>
               <Countdown lease={place.lease} loadedAt={loadedAt} />
               {onBreak && (
-                <Button small writes kind="danger" onClick={() => onBreak(place)}>
+                <Button small writes={{ some: name }} kind="danger" onClick={() => onBreak(place)}>
                   Break
                 </Button>
               )}
@@ -184,6 +186,7 @@ function LockPanel({ name, onChange }: { readonly name: string; readonly onChang
                 title={KINDS[lock.kind].holders}
                 places={lock.places.slice(0, holderCountOf(lock))}
                 count={holderCountOf(lock)}
+                name={lock.name}
                 onBreak={lock.kind === 'barrier' ? undefined : breakLock}
                 loadedAt={found.loadedAt}
               />

@@ -5,43 +5,58 @@ import { formatLeft, formatNumber } from '../../common/format.js';
 import { timeStyle } from '../../common/preferences.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
-import { Button, Meter, NothingFound, SearchInput } from '../../kit/index.js';
+import { LAYOUT, visibleText } from '../../common/text.js';
+import { Button, Escaped, Meter, NothingFound, SearchInput } from '../../kit/index.js';
 import type { LeaseTimes, NamesRequest, Paged } from '../../protocol/work.js';
 
 const IMPORT = "import { connect } from 'quorate/client';";
+
+export const PART_REMOVAL =
+  'A job that waits for a removed part fails once its other parts have ended, or runs without it if its worker has allowFailedParts.';
 
 export const POLLING = { everyMs: 2000 } as const;
 /** Polling options for a list. Its rows stay visible while the user types a filter. */
 export const LIST_POLLING = { everyMs: 2000, keepsPrevious: true } as const;
 
-/** Returns a list's filter and paging cursor from the URL. */
-export function namesRequest(): NamesRequest {
-  const { filter, after } = route.value.params;
+/**
+ * Returns a list's filter and paging cursor from the URL. Here and below, `list` is the prefix of the parameters of a
+ * further list on the same page.
+ */
+export function namesRequest(list: string = ''): NamesRequest {
+  const { [`${list}filter`]: filter, [`${list}after`]: after } = route.value.params;
   return { filter, after };
 }
 
-function setFilter(filter: string): void {
-  setParams({ filter: filter || undefined, after: undefined }, { replace: true });
+export function setFilter(filter: string, list: string = ''): void {
+  setParams({ [`${list}filter`]: filter || undefined, [`${list}after`]: undefined }, { replace: true });
 }
 
-export function Filter({ label }: { readonly label: string }): VNode {
-  return <SearchInput label={label} value={route.value.params.filter ?? ''} onInput={setFilter} />;
+export function Filter({ label, list }: { readonly label: string; readonly list?: string }): VNode {
+  const value = namesRequest(list).filter ?? '';
+  return <SearchInput label={label} value={value} onInput={(text) => setFilter(text, list)} isSecond={Boolean(list)} />;
+}
+
+/** Returns "1 failed · 199 pending", in the order of `states`. */
+export function countsOf(counts: Readonly<Record<string, number | undefined>> | undefined, states: object): string {
+  return Object.keys(states)
+    .flatMap((state) => (counts?.[state] ? `${formatNumber(counts[state])} ${state}` : []))
+    .join(' · ');
 }
 
 /** The way back from each page that Next has opened. A cursor leads only forwards. */
 const earlierPages = new Map<string, { readonly after: string | undefined; readonly rowsBefore: number }>();
 
 /** Returns the footer of a table that has several pages. */
-export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): VNode | undefined {
-  const { page, params } = route.value;
-  const { after } = params;
+export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string, list: string = ''): VNode | undefined {
+  const [page, { after }] = [list + route.value.page, namesRequest(list)];
+  const open = (cursor: string | undefined): void => setParams({ [`${list}after`]: cursor });
   if (after === undefined && next === undefined) return undefined;
 
   const earlier = after === undefined ? { after, rowsBefore: 0 } : earlierPages.get(`${page} ${after}`);
   const last = (earlier?.rowsBefore ?? 0) + rows.length;
   const forward = (): void => {
     if (earlier) earlierPages.set(`${page} ${next}`, { after, rowsBefore: last });
-    setParams({ after: next });
+    open(next);
   };
 
   return (
@@ -51,15 +66,10 @@ export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): V
         {formatNumber(last)} {total === undefined ? 'shown' : `of ${formatNumber(total)}`}
         {note && `, ${note}`}
       </span>
-      <Button small disabled={after === undefined} onClick={() => setParams({ after: undefined })}>
+      <Button small disabled={after === undefined} onClick={() => open(undefined)}>
         First page
       </Button>
-      <Button
-        small
-        repeats
-        disabled={after === undefined || !earlier}
-        onClick={() => setParams({ after: earlier?.after })}
-      >
+      <Button small repeats disabled={after === undefined || !earlier} onClick={() => open(earlier?.after)}>
         Previous page
       </Button>
       <Button small repeats disabled={next === undefined || next === after} onClick={forward}>
@@ -83,13 +93,13 @@ export function summaryOf<Row>(
 }
 
 /** Returns what a list without rows shows. `whole` applies if no filter and no paging hides a row. */
-export function emptyStateOf(things: string, whole: ComponentChildren): ComponentChildren {
-  const { filter, after } = route.value.params;
+export function emptyStateOf(things: string, whole: ComponentChildren, list?: string): ComponentChildren {
+  const { filter, after } = namesRequest(list);
   if (filter === undefined && after === undefined) return whole;
   return (
     <NothingFound
       title={after === undefined ? `No ${things} match` : `No further ${things}`}
-      onClear={() => setFilter('')}
+      onClear={() => setFilter('', list)}
     />
   );
 }
@@ -118,5 +128,18 @@ export function Countdown({ lease, loadedAt }: { readonly lease: LeaseTimes; rea
 
 /** An error's message as a client has stored it. */
 export function ErrorText({ text }: { readonly text: string }): VNode {
-  return <p class="work-error bad">{text}</p>;
+  return (
+    <p class="work-error bad">
+      <Escaped value={text} plain={LAYOUT} />
+    </p>
+  );
+}
+
+/** One line of a stored error, for a table. */
+export function ErrorLine({ text = '' }: { readonly text: string | undefined }): VNode {
+  return (
+    <span title={visibleText(text, LAYOUT)}>
+      <Escaped value={text} plain={LAYOUT} />
+    </span>
+  );
 }

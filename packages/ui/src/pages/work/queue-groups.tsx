@@ -4,6 +4,7 @@ import { formatNumber } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { type Column, KeyText, Section, Table } from '../../kit/index.js';
 import type { JobGroup, LargestGroups } from '../../protocol/work.js';
+import { ErrorLine } from './parts.js';
 import { STATE_LABELS } from './queue-state.js';
 
 const COLUMNS: readonly Column<JobGroup>[] = [
@@ -11,7 +12,11 @@ const COLUMNS: readonly Column<JobGroup>[] = [
   { title: 'Jobs', kind: 'number', width: 84, cell: ({ jobs }) => formatNumber(jobs) },
   { title: 'First job', needs: 'wide', cell: ({ first }) => first && <KeyText value={first.id} /> },
   { title: 'Its state', width: 96, cell: ({ first }) => first && STATE_LABELS[first.state] },
-  { title: 'Reason', needs: 'medium', cell: ({ first }) => <span title={first?.error}>{first?.error}</span> },
+  {
+    title: 'Reason',
+    needs: 'medium',
+    cell: ({ first }) => (first?.waitsForParts ? 'Waits for its parts' : <ErrorLine text={first?.error} />),
+  },
 ];
 
 export function Groups({ groups: { rows, total, isMore } }: { readonly groups: LargestGroups }): VNode | null {

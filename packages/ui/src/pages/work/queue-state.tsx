@@ -30,7 +30,9 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
   if (!isLive.value) return <Status>Unknown</Status>;
   if (queue.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (queue.paused) return <Pill>Paused</Pill>;
-  if (hasNoWorkers(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
+  if (hasNoWorkers(queue)) {
+    return <Pill tone={queue.waiting > 0 || queue.dueRepeats ? 'warn' : 'neutral'}>No workers</Pill>;
+  }
   if (queue.running > 0) return <Status tone="accent">Working</Status>;
   if (queue.waiting === 0) return queue.delayed > 0 ? <Pill>Delayed</Pill> : <Status tone="ok">Ready</Status>;
   if (queue.ready === 0) return <Pill>Blocked</Pill>;

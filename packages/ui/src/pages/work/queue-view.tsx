@@ -12,6 +12,7 @@ import {
   Button,
   type Column,
   CopyAsCode,
+  Escaped,
   KeyText,
   Loaded,
   NothingFound,
@@ -25,10 +26,10 @@ import {
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
-import { LIST_POLLING, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
+import { ErrorLine, LIST_POLLING, namesRequest, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
 import { usePauseToggle } from './pause-toggle.js';
 import { Groups } from './queue-groups.js';
-import { Repeats } from './queue-repeats.js';
+import { OverdueRepeats, REPEATS_LIST, RepeatPanel, Repeats } from './queue-repeats.js';
 import { OldestAge, QueueState, STATE_LABELS, STATES } from './queue-state.js';
 import { WhyJobsWait } from './why-jobs-wait.js';
 
@@ -42,12 +43,26 @@ function timeColumn<Row>(title: string, timeOf: (row: Row) => number | undefined
   return { title, kind: 'number', width: timeWidth(), needs: 'medium', cell };
 }
 
-const VALUE: Column<Job> = { title: 'Value', cell: ({ json }) => <span class="mono muted">{json}</span> };
-const ERROR: Column<Job> = { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> };
+const VALUE: Column<Job> = {
+  title: 'Value',
+  cell: ({ json }) => (
+    <span class="mono muted">
+      <Escaped value={json} />
+    </span>
+  ),
+};
+const ERROR: Column<Job> = { title: 'Error', cell: ({ error }) => <ErrorLine text={error} /> };
 const WORKER: Column<Job> = { title: 'Worker', cell: ({ process = '' }) => <KeyText value={process} /> };
 const RESULT: Column<Job> = {
   title: 'Result',
-  cell: (job) => (job.result ? <span class="mono">{job.result.json}</span> : ERROR.cell(job)),
+  cell: (job) =>
+    job.result ? (
+      <span class="mono">
+        <Escaped value={job.result.json} />
+      </span>
+    ) : (
+      ERROR.cell(job)
+    ),
 };
 const GROUP: Column<Job> = {
   title: 'Group',
@@ -223,25 +238,30 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const group = params.group || undefined;
   const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, POLLING);
   const groups = useCall('queue/groups', { name }, LIST_POLLING);
+  const repeats = useCall('repeats', { queue: name, ...namesRequest(REPEATS_LIST) }, LIST_POLLING);
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
 
-  const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
+  const reload = (): Promise<unknown> =>
+    Promise.all([details.reload(), jobs.reload(), groups.reload(), repeats.reload()]);
   const toggle = usePauseToggle('Queue', queue?.paused, (change) => call('queue/change', { name, change }), reload);
 
   const summary = queue && <Summary queue={queue} />;
+  const writes = { some: `${name}/` };
   const actions = queue && state && (
     <>
       <CopyAsCode samples={() => samplesOf(name, state, group)} />
-      <Button writes icon={queue.paused ? 'play' : 'pause'} onClick={toggle}>
+      <Button writes={writes} icon={queue.paused ? 'play' : 'pause'} onClick={toggle}>
         {queue.paused ? 'Resume' : 'Pause'}
       </Button>
-      <Button writes icon="plus" onClick={() => setAdding(true)}>
+      <Button writes={writes} icon="plus" onClick={() => setAdding(true)}>
         Add job
       </Button>
     </>
   );
-  const panel = params.job && (
+  const panel = params.job ? (
     <JobPanel key={params.job} queue={name} id={params.job} counts={queue} workers={workers} onChange={reload} />
+  ) : (
+    params.repeat && <RepeatPanel key={params.repeat} queue={name} id={params.repeat} onChange={reload} />
   );
 
   return (
@@ -253,6 +273,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
           ) : (
             <>
               <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
+              <OverdueRepeats queue={counts} count={repeats.data?.counts?.overdue} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <Filters queue={name} />
@@ -266,7 +287,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
                 />
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
-              <Repeats key={name} queue={name} />
+              {repeats.data && <Repeats page={repeats.data} />}
               {groups.data && <Groups groups={groups.data} />}
               {workers.length > 0 && <Workers workers={workers} count={counts.workers} />}
             </>
@@ -294,7 +315,7 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: PageRe
       rows={page.rows}
       rowKey={({ id }) => id}
       openKey={job}
-      onOpen={({ id }) => setParams({ job: id })}
+      onOpen={({ id }) => setParams({ job: id, repeat: undefined })}
       empty={
         isWhole && group ? (
           <NothingFound title={`No ${state} jobs in this group`} onClear={() => setGroup('')} />

@@ -3,7 +3,6 @@ import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { formatCount, formatDuration, formatTime } from '../../common/format.js';
 import { isLive } from '../../common/overview.js';
-import { timeStyle } from '../../common/preferences.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -40,8 +39,8 @@ import {
   summaryOf,
   timeWidth,
 } from './parts.js';
-import { describeCron } from './pattern.js';
 import { usePauseToggle } from './pause-toggle.js';
+import { factsOfPlan, nextRunTitle, When } from './plan.js';
 import { randomId, withSameGuard } from './same-guard.js';
 
 /** Number of runs that a schedule records. */
@@ -111,35 +110,11 @@ function NextRun({ schedule: { nextAt, missedAt } }: { readonly schedule: Schedu
   return nextAt === undefined ? NONE : <Time at={nextAt} />;
 }
 
-/** The pattern's times are in the schedule's zone, and Next run is not, so both say which zone they mean. */
-function nextRunTitle(): string {
-  return timeStyle.value === 'local' ? 'Next run, your time' : 'Next run';
-}
-
-function timeIn(timeZone: string | undefined, atMs: number): string | undefined {
-  try {
-    // Swedish dates have the form of formatTime().
-    return `${new Date(atMs).toLocaleString('sv', { timeZone })} in ${timeZone}`;
-  } catch {
-    // The browser may lack a zone that the member knows.
-    return undefined;
-  }
-}
-
-function When({ schedule: { pattern, timeZone } }: { readonly schedule: Schedule }): VNode {
-  if (pattern === undefined) return NONE;
-  return (
-    <span class="work-line schedule-when" title={pattern}>
-      <span>{describeCron(pattern)}</span> <span class="muted">{timeZone}</span>
-    </span>
-  );
-}
-
 function columnsOf(): readonly Column<Schedule>[] {
   return [
     { title: 'Schedule', cell: ({ name }) => <KeyText value={name} /> },
     { title: 'State', width: 120, cell: (schedule) => <State schedule={schedule} /> },
-    { title: 'When', needs: 'medium', cell: (schedule) => <When schedule={schedule} /> },
+    { title: 'When', needs: 'medium', cell: (schedule) => <When plan={schedule} /> },
     {
       title: nextRunTitle(),
       width: timeWidth() + 28,
@@ -211,7 +186,7 @@ function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: b
 }
 
 function Details({ schedule }: { readonly schedule: Schedule }): VNode {
-  const { pattern, timeZone, nextAt, triggeredAt, running, runs, processes } = schedule;
+  const { pattern, nextAt, triggeredAt, running, runs, processes } = schedule;
 
   return (
     <>
@@ -219,15 +194,7 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
       <PropertyList
         facts={{
           State: <State schedule={schedule} />,
-          When: pattern && describeCron(pattern),
-          Pattern: pattern && <KeyText value={pattern} wrap />,
-          'Time zone': timeZone,
-          [nextRunTitle()]: nextAt !== undefined && (
-            <>
-              <NextRun schedule={schedule} />
-              <p class="muted">{timeIn(timeZone, schedule.missedAt ?? nextAt)}</p>
-            </>
-          ),
+          ...factsOfPlan(schedule, nextAt && (schedule.missedAt ?? nextAt), <NextRun schedule={schedule} />),
           'Run requested': triggeredAt !== undefined && <Time at={triggeredAt} />,
           Processes: processes.length > 0 && (
             <ul class="work-names">
@@ -290,12 +257,13 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
     TypeScript: sampleProgram(`await store.scheduled(${JSON.stringify(name)}).trigger();`),
     quorate: `quorate schedule trigger --endpoint ${endpoint()} -- ${shellQuote(name)}`,
   });
+  const writes = { some: `quorate/schedules/${name}/` };
   const footer = shown?.pattern !== undefined && (
     <>
-      <Button writes kind="primary" icon="bolt" onClick={trigger}>
+      <Button writes={writes} kind="primary" icon="bolt" onClick={trigger}>
         Run now
       </Button>
-      <Button writes icon={shown.paused ? 'play' : 'pause'} onClick={toggle}>
+      <Button writes={writes} icon={shown.paused ? 'play' : 'pause'} onClick={toggle}>
         {shown.paused ? 'Resume' : 'Pause'}
       </Button>
     </>

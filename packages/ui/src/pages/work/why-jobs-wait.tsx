@@ -4,6 +4,7 @@ import { formatCount, formatNumber, formatSetting } from '../../common/format.js
 import { isLive } from '../../common/overview.js';
 import { useCall } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
+import { LAYOUT, visibleText } from '../../common/text.js';
 import { Button, KeyText, Notice, Time } from '../../kit/index.js';
 import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
 import { POLLING } from './parts.js';
@@ -34,7 +35,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
     );
   }
 
-  if (queue.waiting === 0) return queue.running === 0 && queue.delayed > 0 ? <DelayedJobs {...facts} /> : null;
+  if (queue.waiting === 0) return queue.delayed > 0 ? <DelayedJobs {...facts} /> : null;
   if (hasNoWorkers(queue)) {
     return (
       <>
@@ -72,10 +73,14 @@ export function obstacleOf(queue: QueueRow, workers: readonly Worker[], ahead: s
   return areAllBusy(queue, workers) ? 'a free worker' : undefined;
 }
 
-function DelayedJobs({ queue }: Props): VNode {
+function DelayedJobs({ queue }: Props): VNode | null {
   const job = useCall('jobs', { queue: queue.name, state: 'delayed' }, POLLING).data?.rows[0];
+  // Beside running jobs, a planned delay is no news. A backoff after an error is.
+  if (queue.running > 0 && job?.error === undefined) return null;
   return (
-    <Notice title={`${formatCount(queue.delayed, 'job is', 'jobs are')} delayed, and no job can start now.`}>
+    <Notice
+      title={`${formatCount(queue.delayed, 'job is', 'jobs are')} delayed, and no ${queue.running > 0 ? 'further ' : ''}job can start now.`}
+    >
       {job?.waitsForParts && (
         <>
           The job <KeyText value={job.id} wrap /> waits for its parts.
@@ -84,7 +89,7 @@ function DelayedJobs({ queue }: Props): VNode {
       {job?.dueAt !== undefined && (
         <>
           The job <KeyText value={job.id} wrap /> is due <Time at={job.dueAt} />
-          {job.error === undefined ? '.' : `: ${job.error}`}
+          {job.error === undefined ? '.' : `: ${visibleText(job.error, LAYOUT)}`}
         </>
       )}
     </Notice>
@@ -119,20 +124,21 @@ function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
   if (behind <= 0 || group?.first === undefined) return null;
 
-  const { id, state, dueAt, error } = group.first;
+  const { id, state, dueAt, error, waitsForParts } = group.first;
   return (
     <Notice
       title={`${waitOf(behind, 'job')} behind the first job of ${behind === 1 ? 'its' : 'their'} group.`}
       actions={<Button onClick={() => setParams({ job: id })}>Open the first job</Button>}
     >
-      The group <KeyText value={group.name} /> has {formatCount(group.jobs, 'job')}, and its first is {state}
+      The group <KeyText value={group.name} /> has {formatCount(group.jobs, 'job')}, and its first{' '}
+      {waitsForParts ? 'waits for its parts' : `is ${state}`}
       {dueAt !== undefined && (
         <>
           {' '}
           (due <Time at={dueAt} />)
         </>
       )}
-      {error === undefined ? '.' : `: ${error}`}
+      {error === undefined ? '.' : `: ${visibleText(error, LAYOUT)}`}
     </Notice>
   );
 }
