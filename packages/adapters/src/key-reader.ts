@@ -2,7 +2,9 @@
  * Sends the reads that a library begins together as one request. Keyv's `getMany()` and unstorage's `getItems()` call
  * an adapter once for each key.
  */
-import { type KeyValue, type Store, StoreError } from '@quorate/api';
+
+import { type KeyValue, type Store } from '@quorate/api';
+import { maySucceedAlone } from '@quorate/api/common';
 
 type Found = (KeyValue | undefined)[];
 
@@ -21,10 +23,7 @@ export class KeyReader {
     try {
       return (await batch.found).slice(from, from + keys.length);
     } catch (error) {
-      // One denied or invalid key fails all others, and so does a response that is too large.
-      const isPerRead =
-        error instanceof StoreError && (['denied', 'invalid'].includes(error.kind) || error.code === 'busy');
-      if (!isPerRead || batch.keys.length === keys.length) throw error;
+      if (batch.keys.length === keys.length || !maySucceedAlone(error)) throw error;
       return await read(await this.#store(), keys);
     }
   }

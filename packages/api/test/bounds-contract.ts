@@ -173,7 +173,7 @@ export function testBounds(opened: () => Opened): void {
 
   test('a rate limit with resetAt stores its count in a single expiring key', async () => {
     const { store, other, root } = opened();
-    const resetAt = new Date(store.clock.dateMs() + HOUR_MS);
+    const resetAt = new Date(store.clock.dateMs() + HOUR_MS - (store.clock.dateMs() % 60_000));
     const names = ['app/daily/a', 'app/daily/b'];
     const checks = Array.from({ length: 24 }, (_, at) =>
       (at % 3 === 0 ? other : store).rateLimit(names[at % 2] ?? '', { count: 7, resetAt }),

@@ -3,17 +3,13 @@
  * data directory.
  */
 
-export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
+export { backupSummary } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
 export { memberIdText } from './common/member-id.js';
 export { printable } from './common/printable.js';
 export {
-  alarmProblems,
   bestSurvivor,
-  certificateProblems,
-  commitProblems,
-  fileProblems,
   lagOf,
   MEMBER_DIFFERS_PAGE,
   type MemberLogEnd,
@@ -21,12 +17,11 @@ export {
   type Problem,
   QUOTA_REMEDY,
   quorumOf,
-  slowDiskProblems,
   splitBrainProblems,
-  stuckMemberProblems,
   survivorAdvice,
 } from './common/problems.js';
 export { CLOCK_AHEAD_MS_MAX, revisionAtTime } from './common/revision-at-time.js';
 export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';
 export { TransactionPacker } from './common/transaction-packer.js';
 export { hasRecipePrefix, reasonToSkip } from './common/undo-rules.js';
+export { type Findings, type JudgedStatus, problemsOf } from './common/verdict.js';

@@ -1,7 +1,7 @@
 /** Ends calls at their deadline or when their signal is aborted. */
 import type { Clock } from './clock.js';
 import { type Outcome, StoreError } from './errors.js';
-import { onAbort } from './signals.js';
+import { onAbort } from './on-abort.js';
 
 /** A call's timeout and abort signal. */
 export interface Bounds {

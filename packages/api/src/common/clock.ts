@@ -1,5 +1,5 @@
 /** Source of time and timers: the system clock, or a fake clock in tests. */
-import { onAbort } from './signals.js';
+import { onAbort } from './on-abort.js';
 
 export interface Clock {
   /** Milliseconds on a clock that never goes back. */

@@ -1,7 +1,9 @@
 /** The error class for all store calls, whether the store runs in this process or on a server. */
+
 import type { EtcdErrorName, GrpcCodeName } from '@quorate/proto';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
+import { messageOf } from './message-of.js';
 
 /**
  * Whether a failed request was applied.
@@ -163,13 +165,6 @@ export function mayNeedSmallerPages(error: unknown): boolean {
   return error.refusal === 'AnswerTooLarge' || (error.code === 'busy' && error.refusal !== 'RateLimited');
 }
 
-/** Returns the message of anything that was thrown. */
-export function messageOf(error: unknown): string {
-  // If no address of a name can be reached, Node.js reports their errors in an AggregateError without a message.
-  if (error instanceof AggregateError && error.message === '') return error.errors.map(messageOf).join(', ');
-  return error instanceof Error ? error.message : String(error);
-}
-
 /** @internal Replaces an error's message in place. The error thus keeps its optional fields. */
 export function withMessage(error: StoreError, replacement: string): StoreError {
   const { message, stack } = error;
@@ -187,4 +182,13 @@ export function withDetail(error: StoreError, detail: string): StoreError {
 export function errorAfterWrite(written: string, cause: unknown): StoreError {
   const code = cause instanceof StoreError ? cause.code : 'outcome-unknown';
   return new StoreError(code, 'unknown', `${written}, but the next step failed: ${messageOf(cause)}`, { cause });
+}
+
+/**
+ * Whether a read might succeed alone: another read of its request may be forbidden, or all together may be too many or
+ * too large.
+ */
+export function maySucceedAlone(error: unknown): boolean {
+  if (!(error instanceof StoreError) || error.code === 'compacted' || error.refusal === 'RateLimited') return false;
+  return error.kind === 'denied' || error.kind === 'invalid' || error.code === 'busy';
 }

@@ -2,8 +2,9 @@
 
 import { backoffMs } from './backoff.js';
 import { type Clock, pause } from './clock.js';
-import { messageOf } from './errors.js';
-import { linkSignals, onAbort } from './signals.js';
+import { messageOf } from './message-of.js';
+import { onAbort } from './on-abort.js';
+import { linkSignals } from './signals.js';
 import { warnOfMistake } from './warnings.js';
 
 const FIRST_PAUSE_MS = 1_000;

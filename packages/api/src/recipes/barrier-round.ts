@@ -4,7 +4,7 @@
  */
 import { StoreError } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
-import { onAbort } from '../common/signals.js';
+import { onAbort } from '../common/on-abort.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { type FollowedChange, type FollowedKeys, follow } from './follow.js';

@@ -5,7 +5,7 @@
  * reader. A reader that falls behind the kept batches moves to another watch, which reads the store's history.
  */
 import { keyIdOf } from '../common/octets.js';
-import { onAbort } from '../common/signals.js';
+import { onAbort } from '../common/on-abort.js';
 import type { WatchBatch } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { StoreWatch } from '../store/watches.js';

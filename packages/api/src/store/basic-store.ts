@@ -3,7 +3,8 @@
 import type { Selecting } from '../arguments/selection.js';
 import { checks } from '../arguments/store-checks.js';
 import { type Clock, pause } from '../common/clock.js';
-import { linkSignals, onAbort } from '../common/signals.js';
+import { onAbort } from '../common/on-abort.js';
+import { linkSignals } from '../common/signals.js';
 import type { Backend } from './backend.js';
 import { instrumentBackend } from './instrumented-backend.js';
 import { Kv } from './kv.js';

@@ -6,7 +6,7 @@ import { checks } from '../arguments/store-checks.js';
 import { bounded } from '../common/bounds.js';
 import { invalid } from '../common/errors.js';
 import { withReturnHook } from '../common/generators.js';
-import { onAbort } from '../common/signals.js';
+import { onAbort } from '../common/on-abort.js';
 import { withCallerStack } from '../common/stacks.js';
 import type { Backend, WatchBatch, WatchEvent, WatchSettings } from './backend.js';
 

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
-import { checkOnRead, linkSignals, onAbort } from '../../src/common/signals.js';
+import { onAbort } from '../../src/common/on-abort.js';
+import { checkOnRead, linkSignals } from '../../src/common/signals.js';
 
 test('checkOnRead() does not recurse endlessly when its callback reads signal.aborted', () => {
   const controller = new AbortController();

@@ -3,6 +3,7 @@
  * they exist.
  */
 
+import { HEARTBEATS_PER_ELECTION_MIN } from '@quorate/common/start-rules';
 import { BCRYPT_COSTS } from '@quorate/io/passwords';
 import type { OpenOptions } from '@quorate/member';
 import { printable } from '@quorate/server/common';
@@ -402,7 +403,7 @@ function readTimeouts(
   if (heartbeatIntervalMs < HEARTBEAT_MIN_MS) {
     reader.errors.push(`--heartbeat-interval must be >=${HEARTBEAT_MIN_MS}ms (set to ${heartbeat})`);
   }
-  if (5 * heartbeatIntervalMs > electionTimeoutMs) {
+  if (HEARTBEATS_PER_ELECTION_MIN * heartbeatIntervalMs > electionTimeoutMs) {
     reader.errors.push(
       `--election-timeout[${election}] should be at least as 5 times as --heartbeat-interval[${heartbeat}]`,
     );

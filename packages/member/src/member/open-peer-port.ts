@@ -5,28 +5,26 @@
 
 import { invalid } from '@quorate/api/common';
 import { isLoopback } from '@quorate/common/loopback';
+import { peerPortProblem } from '@quorate/common/start-rules';
 import type { OpenOptions } from './arguments/options.js';
 
-/** Returns an address at which other machines can connect without a token or a certificate, if there is one. */
-function openAddressOf({ peer, tls }: OpenOptions): string | undefined {
-  if (peer === undefined || peer.token !== undefined || peer.isLikeEtcd === true) return undefined;
-  if (tls?.caFile !== undefined && tls.requireCertificate !== false && tls.plain !== 'allowed') return undefined;
-  return [peer.listen, ...(peer.alsoListen ?? [])].find((address) => !isLoopback(address));
+/** Returns the addresses at which a process can connect without a token or a certificate. */
+function unguardedAddressesOf({ peer, tls }: OpenOptions): readonly string[] {
+  if (peer === undefined || peer.token !== undefined || peer.isLikeEtcd === true) return [];
+  if (tls?.caFile !== undefined && tls.requireCertificate !== false && tls.plain !== 'allowed') return [];
+  return [peer.listen, ...(peer.alsoListen ?? [])];
 }
 
 export function refuseOpenPeerPort(options: OpenOptions): void {
-  const address = openAddressOf(options);
-  const hasUsers = options.auth !== undefined;
-  if (address === undefined || (options.peer?.trustedNetwork === true && !hasUsers)) return;
-  throw invalid(
-    `anybody who reaches the peer port ${address} could read and write all keys: give all members the same peer.token, ` +
-      `or require certificates with tls.caFile${hasUsers ? '' : '. If you trust every machine of the network, set peer.trustedNetwork'}`,
-  );
+  const network = { hasUsers: options.auth !== undefined, isTrusted: options.peer?.trustedNetwork === true };
+  const guard = 'give all members the same peer.token, or require certificates with tls.caFile';
+  const problem = peerPortProblem(unguardedAddressesOf(options), network, { guard, trust: 'peer.trustedNetwork' });
+  if (problem !== undefined) throw invalid(problem);
 }
 
 /** Returns the reason why this member must not serve a cluster that has users, if it must not. */
 export function usersRefusalOf(options: OpenOptions): string | undefined {
-  const address = openAddressOf(options);
+  const address = unguardedAddressesOf(options).find((one) => !isLoopback(one));
   return (
     address &&
     `anybody who reaches the peer port ${address} could bypass authentication: give all members the same ` +

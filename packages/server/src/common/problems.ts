@@ -132,7 +132,7 @@ export function survivorAdvice(best: MemberLogEnd | undefined, refusing: string 
 
 export const SLOW_DISK_REMEDY = 'use a faster volume, or take other load off it (docs/operating/monitoring.md)';
 
-export function slowDiskProblems(views: readonly MemberStatus[]): readonly Problem[] {
+export function slowDiskProblems(views: readonly Pick<MemberStatus, 'name' | 'slowSyncMs'>[]): readonly Problem[] {
   return views
     .filter(({ slowSyncMs }) => slowSyncMs !== undefined)
     .map(({ name, slowSyncMs }) => ({

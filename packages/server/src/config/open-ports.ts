@@ -1,5 +1,7 @@
 /** Refuses a port beyond loopback that serves strangers, unless the operator trusts the network. */
+
 import { isLoopback } from '@quorate/common/loopback';
+import { peerPortProblem } from '@quorate/common/start-rules';
 import { declaresRoot } from './root-relations.js';
 import type { Config } from './settings.js';
 
@@ -16,9 +18,6 @@ export function openPortErrors(config: Partial<Config>): readonly string[] {
   const { serverAddress, raftAddress, tlsDir } = config;
   const hasUsers = declaresRoot(config);
   const errors: string[] = [];
-  // A trusted network does not excuse the peer port of a cluster with users: whoever sets up users distrusts somebody.
-  if (config.trustedNetwork === true && !hasUsers) return errors;
-
   if (reliesOnUsers(config) && !hasUsers) {
     errors.push(
       `anybody who reaches ${serverAddress} could read and write all keys: set QUORATE_ROOT_PASSWORD, or listen on localhost${TRUST_ADVICE}`,
@@ -27,11 +26,15 @@ export function openPortErrors(config: Partial<Config>): readonly string[] {
 
   const checksPeers = (tlsDir ?? config.peerTlsCaFile) !== undefined && config.peerTlsPlain !== 'allowed';
   const isPeerPortGuarded = checksPeers || config.joinToken !== undefined || config.debug === true;
-  if (raftAddress !== undefined && !isLoopback(raftAddress) && !isPeerPortGuarded) {
-    errors.push(
-      `anybody who reaches the peer port ${raftAddress} could read and write all keys: ` +
-        `give all members the same QUORATE_JOIN_TOKEN, in a running cluster at first with QUORATE_JOIN_TOKEN_PROOF=optional${hasUsers ? '' : TRUST_ADVICE}`,
-    );
-  }
-  return errors;
+  const unguarded = raftAddress === undefined || isPeerPortGuarded ? [] : [raftAddress];
+  const problem = peerPortProblem(
+    unguarded,
+    { hasUsers, isTrusted: config.trustedNetwork === true },
+    {
+      guard:
+        'give all members the same QUORATE_JOIN_TOKEN, in a running cluster at first with QUORATE_JOIN_TOKEN_PROOF=optional',
+      trust: 'QUORATE_TRUSTED_NETWORK=true',
+    },
+  );
+  return problem === undefined ? errors : [...errors, problem];
 }

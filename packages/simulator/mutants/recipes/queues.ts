@@ -16,7 +16,7 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'attempt',
-        'claims.release(this.claim, error.postponeMs, messageWithCauses(error))',
+        'claims.releasing.release(this.claim, error.postponeMs, messageWithCauses(error))',
         'this.#finish({ claim: this.claim, job: this.#job })',
       ),
     ],
@@ -37,14 +37,17 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'claim-trusts-the-offer',
     planted: 'queue: a claim does not check that the job is as it was offered',
-    edits: [inQueue('claims', 'op.txn(conditions, operations)', 'op.txn(conditions.slice(0, 1), operations)')],
+    edits: [
+      inQueue('claim-operations', 'op.txn(conditions, operations)', 'op.txn(conditions.slice(0, 1), operations)'),
+    ],
   },
   {
     ...safety,
     name: 'completion-without-claim',
     planted: 'queue: a completion commits whatever has become of its claim',
     edits: [
-      inQueue('claims', 'this.#excused.has(claim) ? [this.#isClaimHeld(claim)] : this.#isUntouched(claim)', '[]'),
+      inQueue('finishing', 'this.#writer.excused.has(claim)', 'true'),
+      inQueue('finishing', '[this.#operations.isHeld(claim)] :', '[] :'),
     ],
   },
   {
@@ -63,7 +66,7 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'permit-is-taken-twice',
     planted: 'queue: a claim does not check that its permit of the rate limit is free',
-    edits: [inQueue('claims', 'conditions.push(when.absent(permitKey))', '')],
+    edits: [inQueue('claim-operations', 'conditions.push(when.absent(permitKey))', '')],
   },
   {
     ...safety,

@@ -4,7 +4,7 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { StoreError } from '../../common/errors.js';
-import { onAbort } from '../../common/signals.js';
+import { onAbort } from '../../common/on-abort.js';
 import type { Backend } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { runOutsideTransactionScope } from '../../store/transaction-scope.js';

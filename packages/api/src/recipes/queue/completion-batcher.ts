@@ -3,7 +3,8 @@
  * It adds no delay.
  */
 import { StoreError } from '../../common/errors.js';
-import type { Claim, Claims, FinishAndClaim } from './claims.js';
+import type { Claim, FinishAndClaim } from './claim.js';
+import type { Claims } from './claims.js';
 
 /**
  * Maximum number of finished jobs in one transaction. Each rarely needs more than seven operations, and etcd
@@ -55,7 +56,7 @@ export class CompletionBatcher {
     if (this.#batch === batch) this.#batch = undefined;
     let claims: readonly (Claim | undefined)[] | undefined;
     try {
-      claims = await this.#claims.finishAndTake(steps);
+      claims = await this.#claims.finishing.finishAndTake(steps);
     } catch (error) {
       // The server may have lower limits than etcd's defaults.
       const isTooLarge = error instanceof StoreError && error.kind === 'invalid' && error.code !== 'lease-not-found';

@@ -1,14 +1,15 @@
 /**
  * Reports when jobs leave a queue. All waiters of one store and queue share a watch, which ends with the last of them.
  */
+
 import { textOf } from '../../arguments/values.js';
 import { backoffMs } from '../../common/backoff.js';
-import { isTooLarge } from '../../common/errors.js';
-import { linkSignals, onAbort } from '../../common/signals.js';
+import { onAbort } from '../../common/on-abort.js';
+import { linkSignals } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { op } from '../../store/operations.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
 import type { QueueKeys } from './keys.js';
+import { QueueReader } from './reader.js';
 
 /**
  * Milliseconds after which the jobs are read again. A read detects a frozen member much sooner than an idle watch does.
@@ -20,8 +21,6 @@ const REREAD_MS_MAX = 8_000;
  * are.
  */
 const REREAD_MS_PER_JOB = 2;
-/** Maximum jobs in one read. etcd allows 128 operations. */
-const READ_MAX = 100;
 
 interface Waiter {
   readonly resolve: () => void;
@@ -34,24 +33,25 @@ const stores = new WeakMap<BasicStore, Map<string, JobEndWatcher>>();
 export function waitForJobEnd(store: BasicStore, keys: QueueKeys, id: string, signal: AbortSignal): Promise<void> {
   const queues = stores.get(store) ?? new Map<string, JobEndWatcher>();
   const prefix = keys.of('jobs', '');
-  const departures = queues.get(prefix) ?? new JobEndWatcher(store, prefix, () => queues.delete(prefix));
+  const departures = queues.get(prefix) ?? new JobEndWatcher(store, keys, () => queues.delete(prefix));
   stores.set(store, queues.set(prefix, departures));
   return departures.wait(prefix + id, signal);
 }
 
 class JobEndWatcher {
   readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
   readonly #prefix: string;
   /** The waiters, by the keys of their jobs. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #ended = new AbortController();
   /** Number of rereads since the last waiter was added. The pause between rereads grows with it. */
   #quietRounds = 0;
-  #readMax = READ_MAX;
 
-  constructor(store: BasicStore, prefix: string, onEnd: () => void) {
+  constructor(store: BasicStore, keys: QueueKeys, onEnd: () => void) {
     this.#store = store;
-    this.#prefix = prefix;
+    this.#keys = keys;
+    this.#prefix = keys.of('jobs', '');
     onAbort(this.#ended.signal, onEnd);
     this.#follow().catch((error: unknown) => {
       this.#ended.abort();
@@ -94,21 +94,9 @@ class JobEndWatcher {
 
   async #reread(): Promise<void> {
     const keys = [...this.#waiters.keys()];
-    while (keys.length > 0) {
-      const some = keys.slice(-this.#readMax);
-      const read = this.#store.txn().do(...some.map((key) => op.range({ key, countOnly: true })));
-      try {
-        const { results } = await read.commit({ signal: this.#ended.signal });
-        for (const [at, result] of results.entries()) {
-          if (result.kind === 'range' && result.count === 0) this.#wake(some[at] as string);
-        }
-        keys.length -= some.length;
-      } catch (error) {
-        // The server may have lower limits than etcd's defaults.
-        if (!isTooLarge(error) || some.length === 1) throw error;
-        this.#readMax = some.length >> 1;
-      }
-    }
+    const reader = new QueueReader(this.#store, this.#keys, () => ({ signal: this.#ended.signal }));
+    for (const [at, found] of (await reader.get(keys)).entries())
+      if (found === undefined) this.#wake(keys[at] as string);
   }
 
   /** Watches until the next read is due. */

@@ -1,14 +1,15 @@
 /** Reads many ranges of one queue in few requests, all within one deadline. */
+
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../../common/bounds.js';
-import { isTooLarge } from '../../common/errors.js';
+import { isTooLarge, mayNeedSmallerPages } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import type { Backend, KeyValue, RangeResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { QueueKeys } from './keys.js';
 
 /** Maximum ranges in one transaction. etcd allows 128 operations. */
-const RANGES_MAX = 100;
+const RANGES_MAX = 128;
 
 export class QueueReader {
   readonly keys: QueueKeys;
@@ -26,18 +27,19 @@ export class QueueReader {
     return this.#backend.clock.dateMs();
   }
 
-  /** Leaves out the values, unless a range asks for them. */
-  async read(ranges: readonly MessageInit<RangeRequest>[]): Promise<readonly RangeResult[]> {
+  /** Leaves out the values, unless a range asks for them. Each run of `together` ranges is read at one revision. */
+  async read(ranges: readonly MessageInit<RangeRequest>[], together: number = 1): Promise<readonly RangeResult[]> {
     const found: RangeResult[] = [];
     while (found.length < ranges.length) {
-      const some = ranges.slice(found.length, found.length + this.#rangesMax);
+      const count = together * Math.max(1, Math.floor(this.#rangesMax / together));
+      const some = ranges.slice(found.length, found.length + count);
       const success = some.map((one) => ({ requestRange: { keysOnly: true, ...one } }));
       try {
         const { revision, results } = await this.#backend.txn({ success }, this.#remaining());
         found.push(...results.map((result) => ({ ...(result as Omit<RangeResult, 'revision'>), revision })));
       } catch (error) {
         // The server may have lower limits than etcd's defaults.
-        if (!isTooLarge(error) || some.length === 1) throw error;
+        if (!(isTooLarge(error) || mayNeedSmallerPages(error)) || some.length <= together) throw error;
         this.#rangesMax = some.length >> 1;
       }
     }

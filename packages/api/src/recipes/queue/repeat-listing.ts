@@ -4,7 +4,7 @@ import { textOf } from '../../arguments/values.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { jobIn, type QueueKeys, REPEAT_IDS } from './keys.js';
-import type { RunSettings } from './repeats.js';
+import type { RunSettings } from './options.js';
 
 /** A repeat as it is stored. Times are milliseconds since 1970. */
 export interface Repeat<Type> extends RunSettings {

@@ -1,29 +1,14 @@
 /** A worker's lease, which all its claims share, and the key that shows the worker to people. */
 import { StoreError } from '../../common/errors.js';
-import { linkSignals, onAbort } from '../../common/signals.js';
+import { onAbort } from '../../common/on-abort.js';
+import { linkSignals } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
 import { commit, leasesWithReserve } from '../reserve.js';
 import type { Claims } from './claims.js';
-import type { QueueSettings } from './options.js';
+import type { QueueSettings, QueueWorker } from './options.js';
 import { register } from './registry.js';
-
-/** A running call of work(), with its settings. */
-export interface QueueWorker {
-  /** Host name and process id. */
-  readonly process: string;
-  /** Time at which work() was called, in milliseconds since 1970. */
-  readonly startedAt: number;
-  readonly parallel: number;
-  readonly ttlMs: number;
-  readonly attempts: number;
-  readonly retryAfterMs: number;
-  readonly retryAfterMaxMs: number;
-  readonly keepFailedMs?: number | undefined;
-  readonly keepDoneMs?: number | undefined;
-  readonly rateLimit?: { readonly count: number; readonly perMs: number } | undefined;
-}
 
 interface WorkerLeaseDependencies {
   readonly store: BasicStore;
@@ -69,7 +54,8 @@ export class WorkerLease {
     const { ttlMs } = this.#worker;
     while (!signal.aborted) {
       const lease =
-        this.lease ?? (await claims.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal })));
+        this.lease ??
+        (await claims.writer.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal })));
       if (lease === undefined) return;
 
       this.#latestLease = lease;
@@ -79,7 +65,7 @@ export class WorkerLease {
         // The previous release's remove() needs `endsKeptTurns`, or it frees a group's lock while the job still runs.
         const record = JSON.stringify({ ...this.#worker, rateLimit: queue.rateLimit, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
-        await claims.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
+        await claims.writer.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
 
         this.#usableLease = lease;
         onLease(lease, held.signal);

@@ -2,7 +2,8 @@
  * Publishes a schedule's settings and processes for operators. Only the detection of missed runs depends on these keys.
  */
 import { StoreError } from '../../common/errors.js';
-import { linkSignals, onAbort } from '../../common/signals.js';
+import { onAbort } from '../../common/on-abort.js';
+import { linkSignals } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';

@@ -2,9 +2,10 @@
  * Sends the reads of one run of a transaction's function. Reads that begin together, as in `Promise.all()`, share a
  * request.
  */
+
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../../common/bounds.js';
-import { StoreError } from '../../common/errors.js';
+import { maySucceedAlone, StoreError } from '../../common/errors.js';
 import type { Backend } from '../../store/backend.js';
 import { type RangeData, REQUEST_RANGES_MAX, RevisionReads } from '../../store/revision-reads.js';
 import { runOutsideTransactionScope } from '../../store/transaction-scope.js';
@@ -84,13 +85,4 @@ export class ReadBatcher {
       .read((revision, serializable) => this.#backend.range({ revision, serializable, ...range }, this.#remaining()))
       .then((found) => [found]);
   }
-}
-
-/**
- * Whether a read might succeed alone: another read of its request may be forbidden, or all together may be too many or
- * too large.
- */
-function maySucceedAlone(error: unknown): boolean {
-  if (!(error instanceof StoreError) || error.code === 'compacted' || error.refusal === 'RateLimited') return false;
-  return error.kind === 'denied' || error.kind === 'invalid' || error.code === 'busy';
 }

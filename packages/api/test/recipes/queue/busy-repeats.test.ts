@@ -141,3 +141,20 @@ test('a run that its handler keeps postponing does not stand for later times', a
   await store.clock.advance(5.5 * MINUTE_MS);
   assert.ok(runs.size >= 5, [...runs].join());
 });
+
+test('a job with a rate limit that crashes each new worker uses up its attempts', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 3, rateLimit: { count: 100, perMs: 1_000 } });
+  await queue.add(0);
+  let starts = 0;
+  for (let restarts = 0; restarts < 6; restarts++) {
+    const worker = store.another();
+    const crash = () => new Promise(() => void (starts++, worker.crash()));
+    worker
+      .queue('q')
+      .work(crash, { onFailure: () => {} })
+      .catch(() => {});
+    await store.clock.advance(2 * MINUTE_MS);
+  }
+  assert.deepEqual([starts, (await queue.counts()).failed], [3, 1]);
+});

@@ -5,6 +5,14 @@ import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import type { Validity } from '@quorate/api/tls-files';
 import type { BackupOptions } from '@quorate/backup/options';
+import {
+  HEARTBEATS_PER_ELECTION_MIN,
+  PRIORITY_RANGE,
+  restoreProblem,
+  TICKS_PER_HEARTBEAT_MIN,
+  tickMsOf,
+  timingProblems,
+} from '@quorate/common/start-rules';
 import type { TlsOptions, Trace } from '@quorate/io';
 import { CIPHER_SUITES } from '@quorate/io';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/replica';
@@ -285,12 +293,6 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
   clusterVersionMax: VERSIONS.highest,
 };
 
-/**
- * Minimum number of ticks per heartbeat. Randomised election timeouts are whole numbers of ticks. Shorter ticks allow
- * more distinct timeouts, so two members are less likely to time out together.
- */
-const TICKS_PER_HEARTBEAT_MIN = 5;
-
 /** Callbacks that a server or a shared directory adds to the options. They are not part of the public API. */
 export interface HostCallbacks {
   /** Whether a directory that is removed now is meant to be gone, so that the member rescues nothing. */
@@ -328,16 +330,14 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...(openOptions(given) as Omit<OpenOptions, keyof Tuning> & Partial<Tuning>) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
-  if (restoresBackup(options) && typeof options.backup !== 'object') {
-    throw invalid(`restore: '${options.restore}' requires the "backup" option, which specifies the bucket`);
-  }
-  checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
+  const problem =
+    (typeof options.backup === 'object'
+      ? undefined
+      : restoreProblem(['restore', options.restore], 'the "backup" option')) ??
+    timingProblems(['heartbeatMs', heartbeatMs], ['electionMs', electionMs], ['requestTimeoutMs', requestTimeoutMs])[0];
+  if (problem !== undefined) throw invalid(problem);
 
-  // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make
-  // timeouts counted in ticks inaccurate.
-  const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
-  checks.integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
-
+  const tickMs = tickMsOf(heartbeatMs);
   return {
     ...options,
     ...storeLimitsOf(options),
@@ -436,10 +436,10 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   skipsRescue: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
-  electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),
+  electionMs: checks.optional(checks.integer(HEARTBEATS_PER_ELECTION_MIN * TICKS_PER_HEARTBEAT_MIN, 600_000)),
   requestTimeoutMs: checks.optional(checks.integer(1, 3_600_000)),
   reads: checks.optional(checks.oneOf('safe', 'lease')),
-  priority: checks.optional(checks.integer(0, 255)),
+  priority: checks.optional(checks.integer(...PRIORITY_RANGE)),
   ...LIVE_OPTIONS,
   historyMode: checks.optional(checks.oneOf('periodic', 'revision', 'off')),
   historyRetentionMs: checks.optional(checks.integer(1)),

@@ -1,27 +1,13 @@
 /** Assesses the cluster's health from one round of reports, and names a remedy for each problem. */
+
 import type { Health, MemberView, Overview, Problem } from '@quorate/ui/protocol/cluster';
+import { isFirstStart } from '../../common/backup-problems.js';
 import { memberIdText } from '../../common/member-id.js';
-import {
-  alarmProblems,
-  bestSurvivor,
-  certificateProblems,
-  commitProblems,
-  LOST_MAJORITY_REMEDY,
-  NO_LEADER,
-  QUOTA_REMEDY,
-  quorumOf,
-  splitBrainProblems,
-  survivorAdvice,
-} from '../../common/problems.js';
-import { advisories, dataProblems } from './operations.js';
+import { bestSurvivor, LOST_MAJORITY_REMEDY, NO_LEADER, quorumOf, survivorAdvice } from '../../common/problems.js';
+import { problemsOf } from '../../common/verdict.js';
+import { slowRequestProblems } from './operations.js';
 import type { PollRound } from './report-poller.js';
 
-/** A member that lags by at least this many log entries causes a warning. */
-const LAG_WARNING = 10_000;
-/**
- * Fraction of the quota at which live data causes a warning. History does not count, because the leader compacts it.
- */
-const QUOTA_WARNING = 0.8;
 /** Milliseconds without a leader after which the cluster is reported as unhealthy. */
 const LEADERLESS_WARNING_MS = 10_000;
 const LIST_FORMAT = new Intl.ListFormat('en-GB');
@@ -47,27 +33,18 @@ export function assessHealth(
     problems,
   });
 
+  const { status } = round;
   const views = round.members.flatMap(({ report }) =>
-    report ? { ...report.status, givesWay: report.server?.givesWay } : [],
+    report ? { ...report.status, givesWay: report.server?.givesWay, diskHang: report.diskHang } : [],
   );
-  const refusals = [...splitBrainProblems(views), ...alarmProblems(views, nameOf)].map((one) => ({
-    ...one,
-    level: 'bad' as const,
-  }));
-  const certificates = (isUrgent: boolean): readonly Problem[] =>
-    certificateProblems(views, isUrgent).map((one) => ({ ...one, level: 'warn' }));
-  const warnings = [
-    ...unreachableProblems(members, round.status.name),
-    ...members.flatMap((member) => memberProblem(member) ?? []),
-    ...dataProblems(round),
-    ...quotaProblems(round),
-    ...certificates(true),
-  ];
-  const problems = [...refusals, ...warnings, ...certificates(false), ...advisories(round)];
+  const check = status.members.length > 1 ? status.check : undefined;
+  const { stalls, refusals, faults, advisories } = problemsOf(views, check, nameOf);
+  const warnings = [...unreachableProblems(members, status.name), ...members.flatMap(silenceProblems), ...faults];
+  const notes = advisories.map((one) => (isFirstStart(one) ? { ...one, title: 'the cluster has started empty' } : one));
+  const problems = [...refusals, ...warnings, ...notes, ...slowRequestProblems(round)];
 
   // A stall proves a leader and a majority, even if the link that causes it also drops the members' reports.
-  const [stall] = commitProblems(views);
-  if (stall !== undefined) return verdict('bad', 'stalled', [{ ...stall, level: 'bad' }, ...problems]);
+  if (stalls[0] !== undefined) return verdict('bad', 'stalled', [stalls[0], ...problems]);
 
   const leader = members.find(({ role }) => role === 'leader');
   // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this
@@ -121,25 +98,8 @@ function unreachableProblems(members: readonly MemberView[], self: string): read
   ];
 }
 
-function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem | undefined {
-  if (contact === 'silent') {
-    return warning(
-      `${name} is connected, but does not respond`,
-      'the member is paused or overloaded, or the network is dropping packets. Check its machine and its log, and restart it if it is stuck',
-    );
-  }
-  if (lag < LAG_WARNING || contact === 'unreachable') return undefined;
-  return warning(
-    `${name} is ${lag.toLocaleString('en-US')} entries behind`,
-    figures?.isReceivingSnapshot === true
-      ? 'the member is receiving a snapshot, and will then catch up automatically'
-      : 'a member that has just started catches up by itself. If the lag grows, check its disk, its CPU and its network',
-  );
-}
-
-function quotaProblems({ status: { storeBytes, historyBytes, quotaBytes, alarms } }: PollRound): readonly Problem[] {
-  const share = (storeBytes - historyBytes) / quotaBytes;
-  if (quotaBytes <= 0 || share < QUOTA_WARNING || alarms.length > 0) return [];
-  const title = `keys and values use ${Math.floor(100 * share)} % of the quota`;
-  return [warning(title, `a full store refuses writes: ${QUOTA_REMEDY}`)];
+function silenceProblems({ name, contact }: MemberView): readonly Problem[] {
+  const remedy =
+    'the member is paused or overloaded, or the network is dropping packets. Check its machine and its log, and restart it if it is stuck';
+  return contact === 'silent' ? [warning(`${name} is connected, but does not respond`, remedy)] : [];
 }

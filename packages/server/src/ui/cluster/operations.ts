@@ -6,10 +6,8 @@ import type { BackupStatus, CheckStatus, MemberStatus } from '@quorate/member';
 import type { SlowRequest } from '@quorate/member/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
-import { backupProblems, isFirstStart, redactLocation } from '../../common/backup-problems.js';
-import { checkProblems } from '../../common/check-problems.js';
+import { isFirstStart, redactLocation } from '../../common/backup-problems.js';
 import { memberIdText } from '../../common/member-id.js';
-import { fileProblems, MEMBER_DIFFERS_PAGE, stuckMemberProblems } from '../../common/problems.js';
 import { NAME_BYTES_MAX } from '../../traffic/traffic.js';
 import type { PollRound } from './report-poller.js';
 
@@ -17,8 +15,6 @@ const SLOW_REQUESTS_MAX = 100;
 /** The overview warns at this many slow requests within SLOW_PERIOD_MS. */
 const SLOW_WARNING = 10;
 const SLOW_PERIOD_MS = 60_000;
-/** Two days, so that a daily `quorate backup verify` may fail once before the overview warns. */
-const UNVERIFIED_WARNING_MS = 48 * 3_600_000;
 
 const PHASES: readonly Phase[] = ['wait', 'disk', 'replication', 'apply', 'response'];
 const SLOW_CAUSES: Readonly<Record<Phase, string>> = {
@@ -120,54 +116,12 @@ function longestPhaseOf(requests: readonly SlowRequest[]): Phase {
   return PHASES.reduce((longest, phase) => (sumOf(phase) > sumOf(longest) ? phase : longest));
 }
 
-/** The problems that put data at risk now. */
-export function dataProblems({ status, members }: PollRound): readonly Problem[] {
-  const reports = members.flatMap(({ report }) => report ?? []);
-  const backups = backupProblems(reports.map((report) => report.status)).filter((one) => !isFirstStart(one));
-  const differences = status.check === undefined ? [] : checkProblems(status.check);
-  const problems: Problem[] = backups.map((one) => ({ ...one, level: 'warn', page: 'backups' }));
-  if (status.check?.result !== 'not-checked') {
-    problems.push(...differences.map((one): Problem => ({ ...one, level: 'bad', page: 'checks' })));
-  }
-
-  for (const { status: own, diskHang, files } of reports) {
-    for (const one of stuckMemberProblems([{ ...own, diskHang }])) problems.push({ ...one, level: 'bad' });
-    if (files !== undefined && files.damaged > 0) {
-      const remedy = `the member is replacing the file with a new snapshot. If this message persists, check its log (${MEMBER_DIFFERS_PAGE})`;
-      problems.push({ level: 'warn', title: `${own.name} has a damaged file`, remedy, page: 'checks' });
-    }
-  }
-
-  return problems;
-}
-
-/** Returns warnings about past events, which do not affect the cluster's current health. */
-export function advisories({ status, members }: PollRound, dateMs: number = Date.now()): readonly Problem[] {
-  const problems: Problem[] = [];
-  if (status.check?.result === 'not-checked' && status.members.length > 1) {
-    problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
-  }
-
-  const firstStart = backupProblems(members.flatMap(({ report }) => report?.status ?? [])).find(isFirstStart);
-  if (firstStart !== undefined) {
-    problems.push({ ...firstStart, level: 'neutral', title: 'the cluster has started empty', page: 'backups' });
-  }
-
-  if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
-    const title = 'no test restore has succeeded in the last two days';
-    problems.push({ level: 'warn', title, remedy: 'run `quorate backup verify` each day', page: 'backups' });
-  }
-
-  const healed = members.flatMap(({ report }) => (report?.status.fileDamage?.isReplaced === true ? report.status : []));
-  problems.push(...fileProblems(healed).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
-
+/** Slow requests are past events, so they leave the cluster healthy. */
+export function slowRequestProblems({ members }: PollRound): readonly Problem[] {
   const slow = members
     .flatMap(({ report }) => report?.server?.slowRequests ?? [])
     .filter(({ agoMs }) => agoMs < SLOW_PERIOD_MS);
-  if (slow.length >= SLOW_WARNING) {
-    const remedy = `the requests spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows where the load comes from`;
-    problems.push({ level: 'warn', title: 'requests were slow in the last minute', remedy, page: 'slow-requests' });
-  }
-
-  return problems;
+  if (slow.length < SLOW_WARNING) return [];
+  const remedy = `the requests spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows where the load comes from`;
+  return [{ level: 'warn', title: 'requests were slow in the last minute', remedy, page: 'slow-requests' }];
 }

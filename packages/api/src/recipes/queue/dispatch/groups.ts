@@ -12,7 +12,7 @@ import { prefixRange } from '../../../arguments/selection.js';
 import { textOf } from '../../../arguments/values.js';
 import { isTooLarge } from '../../../common/errors.js';
 import { octets } from '../../../common/octets.js';
-import { onAbort } from '../../../common/signals.js';
+import { onAbort } from '../../../common/on-abort.js';
 import type { KeyValue, Operation, RangeResult } from '../../../store/backend.js';
 import { BasicStore } from '../../../store/basic-store.js';
 import { op, when } from '../../../store/operations.js';

@@ -6,17 +6,16 @@
  * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it
  * sorts. etcd ignores that filter, so each page is filtered here too.
  */
-import type { MessageInit, RangeRequest } from '@quorate/proto';
+
 import type { CallOptions } from '../../../arguments/call-options.js';
 import { prefixRange } from '../../../arguments/selection.js';
 import { textOf } from '../../../arguments/values.js';
-import { isTooLarge } from '../../../common/errors.js';
 import { keyIdOf, octets } from '../../../common/octets.js';
 import type { KeyValue, RangeResult } from '../../../store/backend.js';
 import { BasicStore } from '../../../store/basic-store.js';
 import { Extension } from '../../../store/extension.js';
-import { firstKeyValueOf } from '../../results.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from '../keys.js';
+import { QueueReader } from '../reader.js';
 
 /**
  * Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated
@@ -28,8 +27,6 @@ export const SORT_DEADLINE_MS = 120_000;
  * of one job.
  */
 export const PAGES_MAX = 32;
-/** Maximum keys that one transaction reads. etcd allows 128 operations. */
-const GETS_MAX = 100;
 /** Minimum keys in one read of the priorities. */
 const MARKERS_PER_READ_MIN = 16;
 /** Number of pages of jobs to skip, beyond which one scan of the queue costs less than sorting it for each page. */
@@ -73,7 +70,7 @@ export class PageReader {
   readonly #call: CallOptions;
   readonly #revision: number;
   readonly #filter: Extension;
-  #getsMax = GETS_MAX;
+  readonly #reader: QueueReader;
 
   constructor(store: BasicStore, keys: QueueKeys, size: number, revision: number, call: CallOptions) {
     this.#store = store;
@@ -82,6 +79,7 @@ export class PageReader {
     this.#size = size;
     this.#revision = revision;
     this.#call = { deadlineMs: SORT_DEADLINE_MS, ...call };
+    this.#reader = new QueueReader(store, keys, () => this.#call);
   }
 
   /** Returns the priorities in use from `highest` downwards, as many as a page has jobs. */
@@ -91,7 +89,7 @@ export class PageReader {
     const cut = (): number[] => found.toSorted((one, other) => other - one).slice(0, this.#size);
 
     for (let [key, limit] = [range.key, MARKERS_PER_READ_MIN]; ; ) {
-      const { keyValues, more } = await this.#range({ ...range, key, limit });
+      const { keyValues, more } = await this.#reader.range({ ...range, key, limit });
       const names = keyValues.map((marker) => this.#keys.parse(textOf(marker.key)));
       const seen = new Set(names.map((name) => name?.priority ?? 0));
       for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
@@ -187,7 +185,7 @@ export class PageReader {
    */
   async #lowerBetween(minModRevision: number, maxModRevision: number): Promise<ReadonlySet<string | undefined>> {
     const range = prefixRange(octets(`${this.#keys.priorities}-`));
-    const { keyValues } = await this.#range({ ...range, minModRevision, maxModRevision });
+    const { keyValues } = await this.#reader.range({ ...range, minModRevision, maxModRevision });
     return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
   }
 
@@ -206,9 +204,10 @@ export class PageReader {
     const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
 
     // The filter costs the store a lookup for each job, so it pays only if the jobs to skip could fill a page.
-    const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: excluded.prefixes.map(octets) });
+    const others = (): Promise<RangeResult> =>
+      this.#reader.range({ ...request, unlessUnder: excluded.prefixes.map(octets) });
     const filtered = excluded.count < this.#size ? undefined : await this.#filter.use(others);
-    const { keyValues, more } = filtered ?? (await this.#range(request));
+    const { keyValues, more } = filtered ?? (await this.#reader.range(request));
     return { found: keyValues.map(stateOf), more };
   }
 
@@ -243,7 +242,7 @@ export class PageReader {
   async *#ids(prefix: string): AsyncGenerator<{ readonly id: string; readonly keyValue: KeyValue }, undefined> {
     const range = prefixRange(octets(prefix));
     for (let { key } = range; ; ) {
-      const { keyValues, more } = await this.#range({ ...range, key, limit: this.#size });
+      const { keyValues, more } = await this.#reader.range({ ...range, key, limit: this.#size });
       for (const keyValue of keyValues) yield { id: keyIdOf(keyValue.key).slice(range.key.length), keyValue };
       const last = keyValues.at(-1);
       if (!more || last === undefined) return;
@@ -252,28 +251,11 @@ export class PageReader {
   }
 
   async #get(names: readonly string[]): Promise<readonly (KeyState | undefined)[]> {
-    const found: (KeyState | undefined)[] = [];
-    while (found.length < names.length) {
-      const success = names
-        .slice(found.length, found.length + this.#getsMax)
-        .map((name) => ({ requestRange: { key: octets(name), keysOnly: true } }));
-      try {
-        const { results } = await BasicStore.backendOf(this.#store).txn({ success }, this.#call);
-        for (const read of results.map(firstKeyValueOf)) found.push(read && stateOf(read));
-      } catch (error) {
-        if (!isTooLarge(error) || success.length === 1) throw error;
-        this.#getsMax = success.length >> 1;
-      }
-    }
-    return found;
+    return (await this.#reader.get(names)).map((found) => found && stateOf(found));
   }
 
   async #count(prefix: string): Promise<number> {
     return (await this.#store.kv.range({ prefix, countOnly: true, ...this.#call })).count;
-  }
-
-  #range(request: MessageInit<RangeRequest>): Promise<RangeResult> {
-    return BasicStore.backendOf(this.#store).range({ keysOnly: true, ...request }, this.#call);
   }
 
   #prefixOf(priority: number): string {
