@@ -2,12 +2,15 @@
 import type { Bytes, Store, StoreError } from '@quorate/api';
 import { BoundedEntries } from '@quorate/api/internal';
 import { PrefixedStore, ttlOptions } from './prefixed-store.js';
-import { EXTENT } from './waiting-calls.js';
+import { DELETING_ERRORS, EXTENT } from './waiting-calls.js';
 
 /** Deletes the previous value if the new one is too large. It is outdated, and a cache may drop any entry. */
 export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Promise<unknown>): Promise<boolean> {
   return writing.catch(async (error: unknown) => {
-    if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') await remove();
+    if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') {
+      await remove();
+      DELETING_ERRORS.add(error as object);
+    }
     throw error;
   });
 }

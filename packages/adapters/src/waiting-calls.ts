@@ -20,6 +20,9 @@ export interface KeyWrite {
   readonly send: (hasDeletion: boolean) => Promise<boolean>;
 }
 
+/** The errors of writes that have deleted their entry instead. Such a write has replaced the earlier ones. */
+export const DELETING_ERRORS: WeakSet<object> = new WeakSet();
+
 export type KeyRead = () => Promise<Bytes | undefined>;
 
 interface Call {
@@ -122,6 +125,8 @@ export class WaitingCalls {
           ? error.kind === 'invalid' || error.kind === 'no-space'
           : error instanceof TypeError;
       for (const call of isOwn ? [last] : covered) if (call.write !== undefined) this.#take(call).reject(error);
+      if (!DELETING_ERRORS.has(error as object)) return;
+      for (const call of covered) if (call.write !== undefined) this.#take(call).resolve(false);
     }
   }
 

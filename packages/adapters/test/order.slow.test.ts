@@ -79,7 +79,8 @@ test('an oversized value causes one warning that names its key, and does not fai
   const writes = Promise.allSettled(['1', '2', large, large].map((value) => cache.set('page', value)));
 
   assert.equal(await cache.get('page'), undefined);
-  assert.equal((await writes).map(({ status }) => status).join(), 'fulfilled,fulfilled,rejected,rejected');
+  assert.equal((await writes).map(({ status }) => status).join(), 'fulfilled,fulfilled,fulfilled,rejected');
+  assert.equal(await cache.get('page'), undefined);
   assert.equal(mock.callCount(), 1);
   assert.match(String(mock.calls[0]?.arguments[0]), /^a value is too large/);
 });

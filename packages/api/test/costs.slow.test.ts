@@ -20,7 +20,7 @@ type Rows = Row[];
 
 const lineOf = ([name, cost]: Row): string => `| ${[name, ...cost].join(' | ')} |\n`;
 
-const RESET_AT = Date.now() + HOUR_MS;
+const RESET_AT = new Date().setUTCHours(48, 0, 0, 0);
 
 /** Each call finds VALUE at the key `a`. */
 const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> = {

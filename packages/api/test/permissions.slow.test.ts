@@ -140,7 +140,7 @@ test('a write with `once` stores one record, under the name of its keys', async 
       'quorate/once/app/gone/|app/gone0#r%2f1 1',
       'quorate/once/app/n#r%2f1 15',
       'quorate/once/app/put#r%2f1 1created',
-      'quorate/once/app/v#r%2f1 1created',
+      'quorate/once/app/v#r%2f1 1=1',
     ],
   );
 });

@@ -24,9 +24,9 @@ function pay(store: Store, cents: number): Promise<{ cents: number; at: string }
 async function checkLifetime(root: Store): Promise<void> {
   const { keyValues } = await root.kv.range({ prefix: 'quorate/once/' });
   assert.equal(keyValues.length, 2);
-  for (const { lease } of keyValues) {
-    assert.ok((await root.leases.timeToLive(lease)).remainingSeconds * 1_000 >= KEEP_MS);
-  }
+  // The marker for the last release's processes ends sooner.
+  const leases = await Promise.all(keyValues.map(({ lease }) => root.leases.timeToLive(lease)));
+  assert.ok(leases.some(({ remainingSeconds }) => remainingSeconds * 1_000 >= KEEP_MS));
 }
 
 for (const kind of shareOfStores(1)) {

@@ -76,7 +76,7 @@ function playgroundSession([address]: readonly string[]): PageSession {
     isRoot: true,
     isReadOnly: false,
     isPlayground: true,
-    callsVersion: 2,
+    callsVersion: 3,
     offersSample: false,
   };
 }

@@ -152,7 +152,12 @@ test('a restore creates, updates and deletes keys in one revision, and skips lea
   const { counts, leaseGone, steps, latest } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
   assert.deepEqual([counts, leaseGone, steps], [{ created: 0, changed: 1, deleted: 1 }, 2, 1]);
   const request = { prefix: 'a/', revision, seenRevision: latest };
-  assert.deepEqual(await page.call('keys/restore', request), { revision: latest + 1, restored: 2, skipped: 2 });
+  const { skippedKeys, ...done } = await page.call('keys/restore', request);
+  assert.deepEqual(done, { revision: latest + 1, restored: 2, skipped: 2 });
+  assert.deepEqual(
+    skippedKeys.keys.map(({ text }: { text: string }) => text),
+    ['a/ended', 'a/kept'],
+  );
   const values = await Promise.all(['a/changed', 'a/new', 'a/ended', 'a/kept', 'b'].map((key) => textOf(page, key)));
   assert.deepEqual(values, ['old', undefined, undefined, undefined, 'new']);
   await page.call('keys/restore', { ...request, seenRevision: latest + 1, dropsLeases: true });

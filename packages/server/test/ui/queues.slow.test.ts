@@ -304,7 +304,7 @@ test('users see failed jobs and missed runs for the queues and schedules that th
   }
   await waitUntil(() => onError.mock.callCount() === 1, 'the miss is reported');
   const seenBy = async (user: string): Promise<Row> => await (await page.logIn(user)).call('work/problems');
-  const others = { unattendedQueues: affected(), failedSchedules: affected() };
+  const others = { unattendedQueues: affected(), overdueRepeats: affected(), failedSchedules: affected() };
   assert.deepEqual(await seenBy('root'), {
     ...others,
     failedJobs: 5,

@@ -19,7 +19,7 @@ test('a session has root permissions when authentication is disabled', async (t)
     isRoot: true,
     isReadOnly: false,
     isPlayground: false,
-    callsVersion: 2,
+    callsVersion: 3,
     offersSample: false,
   });
   assert.equal(await page.outcome('login', { name: 'root', password: 'any' }), '400 invalid-argument');

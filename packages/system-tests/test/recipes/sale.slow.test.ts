@@ -70,7 +70,7 @@ test('counter bounds and rate limits are enforced during a rolling upgrade', asy
   );
   t.after(() => Promise.all(stores.map((store) => store.close())));
   const [first] = stores as [ClientStore];
-  const resetAt = Date.now() + 3_600_000;
+  const resetAt = new Date(Date.now() + 3_600_000).setUTCSeconds(0, 0);
   let rounds = 0;
   const sellOut = async (buyers: readonly Store[]): Promise<void> => {
     const name = `round-${rounds++}`;

@@ -54,11 +54,14 @@ export function piecesOf(shown: TextOrBytes, plain: string = ''): TextPiece[] {
   // split() puts each match at an odd index.
   const parts = isText ? text.split(escapes) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
   const escaped = isText ? escapeOf : (byte: string): string => byteEscape(byte.charCodeAt(0));
-  return parts
-    .map((part, at) =>
-      at % 2 === 0 || plain.includes(part) ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true },
-    )
-    .filter((piece) => piece.text !== '');
+  const pieces: TextPiece[] = [];
+  for (const [at, part] of parts.entries()) {
+    const last = pieces.at(-1);
+    if (at % 2 === 1 && !plain.includes(part)) pieces.push({ text: escaped(part), isEscape: true });
+    else if (last?.isEscape === false) pieces[pieces.length - 1] = { text: last.text + part, isEscape: false };
+    else if (part !== '') pieces.push({ text: part, isEscape: false });
+  }
+  return pieces;
 }
 
 /** Returns the escaped text as one string, for titles, labels and messages. */

@@ -157,7 +157,7 @@ function OtherVersion(): VNode {
 
 export function App(): VNode {
   const { error, reload } = useResource(loadSession, [], { everyMs: needsLogin.value ? LOGIN_POLL_MS : undefined });
-  if (session.value !== undefined && session.value.callsVersion !== 2) return <OtherVersion />;
+  if (session.value !== undefined && session.value.callsVersion !== 3) return <OtherVersion />;
   if (needsLogin.value) return <Login />;
   if (session.value !== undefined) return <Frame />;
   return <main class="gate">{error !== undefined && <ErrorState error={error} onRetry={reload} />}</main>;

@@ -14,7 +14,11 @@ const TAIL_CHARS = 10;
 const RENDERED_CHARS_MAX = 400;
 const WRAPPED_CHARS_MAX = 4000;
 
+/** More pieces are shown without highlights, because a browser needs seconds for thousands of them. */
+const HIGHLIGHTED_PIECES_MAX = 500;
+
 function renderPieces(pieces: readonly TextPiece[]): ComponentChildren {
+  if (pieces.length > HIGHLIGHTED_PIECES_MAX) return pieces.map(({ text }) => text).join('');
   return pieces.map(({ text, isEscape }) => (isEscape ? <span class="escape">{text}</span> : text));
 }
 

@@ -18,7 +18,7 @@ export interface PageSession {
   /** Quorate's version. */
   readonly version: string;
   /** The version of the calls. It grows when a page no longer works with the members of the previous release. */
-  readonly callsVersion: 2;
+  readonly callsVersion: 3;
   /** The name of the environment, such as "production". */
   readonly environment?: { readonly name: string; readonly color: NameColor };
   /** A member's URL for code samples. Set only if the page's own origin is not such a URL. */

@@ -46,7 +46,7 @@ export interface AccessVerdict {
 }
 
 export type UsersCalls = {
-  users: { request: NamesRequest; response: Paged<User> & { isEnabled: boolean; seesAll: boolean; hasRoot?: boolean } };
+  users: { request: NamesRequest; response: Paged<User> & { isEnabled: boolean; seesAll: boolean; hasRoot: boolean } };
   user: { request: { name: BytesArgument }; response: User };
   roles: { request: NamesRequest; response: Paged<Role> };
   role: { request: { name: BytesArgument }; response: Role };

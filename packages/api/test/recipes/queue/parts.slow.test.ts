@@ -58,10 +58,13 @@ test('a part that is retried is awaited again, and a retried job sees its new en
   const [pages, books] = [store.queue<number>('pages', { attempts: 1 }), store.queue('books', { keepFailedMs: 1_000 })];
   await books.add(0, { id: 'book', parts: [await pages.prepare(0, { id: 'page' })] });
   const seen: string[] = [];
-  void books.work(({ parts: [part] }) => {
-    seen.push(part?.state ?? '');
-    if (part?.state !== 'done') throw new JobError('a page is missing', { retry: false });
-  });
+  void books.work(
+    ({ parts: [part] }) => {
+      seen.push(part?.state ?? '');
+      if (part?.state !== 'done') throw new JobError('a page is missing', { retry: false });
+    },
+    { allowFailedParts: true },
+  );
   let isBroken = true;
   void pages.work(() => (isBroken ? Promise.reject(new Error('torn')) : wait(store, HOUR_MS)), QUIET);
 

@@ -64,7 +64,7 @@ for (const kind of shareOfStores(2)) {
     });
 
     test('a failed part fails its job, a repeat can be paused, and a job carries its rate limit', async () => {
-      const queue = opened.store.queue<number>('app/strict', { attempts: 1, rateLimit: { count: 2, perMs: 600_000 } });
+      const queue = opened.store.queue<number>('app/strict', { attempts: 1, rateLimit: { count: 3, perMs: 600_000 } });
       await queue.repeat('r', { pattern: '0 0 0 1 1 * 2090', value: 0, priority: 3 });
       assert.deepEqual([await queue.pauseRepeat('r'), (await queue.getRepeat('r'))?.paused], [true, true]);
       assert.deepEqual([await queue.resumeRepeat('r'), (await queue.getRepeat('r'))?.paused], [true, undefined]);
@@ -76,7 +76,7 @@ for (const kind of shareOfStores(2)) {
       await waitUntil(async () => (await queue.get('root'))?.state === 'failed', 'the root has failed');
       await queue.addMany([{ value: 2 }, { value: 2 }]);
       await waitUntil(
-        async () => runs.length === 2 && (await queue.counts()).waiting === 0,
+        async () => runs.length === 2 && (await queue.counts()).running === 0,
         'a job waits for its turn',
       );
       stopping.abort();

@@ -27,11 +27,11 @@ test('each planned time adds an ordinary job, with the options of the repeat', a
   assert.deepEqual(await queue.repeats(), [{ id: 'daily', ...plan, attempts: 2, ...times }]);
 });
 
-test("a repeat goes before a backlog, and takes no permit of the queue's rate limit", async () => {
+test("a repeat with a priority goes before a backlog, and takes no permit of the queue's rate limit", async () => {
   const store = testStore();
   const [busy, limited] = [store.queue('busy'), store.queue('limited', { rateLimit: { count: 1, perMs: 50_000 } })];
   await busy.addMany(Array.from({ length: 1_000 }, () => ({ value: 0 })));
-  for (const queue of [busy, limited]) await queue.repeat('r', EACH_MINUTE);
+  for (const queue of [busy, limited]) await queue.repeat('r', { ...EACH_MINUTE, priority: 1 });
   void busy.work(() => wait(store, 1_000));
   const runs = recordRuns(limited);
   await store.clock.advance(3 * MINUTE_MS + 10_000);

@@ -10,6 +10,10 @@ import { inSlices } from './slices.js';
 
 /** Work of parsing a record, and of the few lookups that give its state. */
 const RECORD_WORK = 64;
+/** The rows of all earlier pages are kept during the walk, so the pages end here. A filter finds the later rows. */
+const EARLIER_ROWS_MAX = 2_000;
+/** A longer row is only counted. */
+const ROW_CHARS_MAX = 8_192;
 
 /** The cursor is the number of rows on earlier pages, because a row moves whenever its state changes. */
 export async function pageByState<Row extends { readonly id: string; readonly state: string }>(
@@ -19,7 +23,7 @@ export async function pageByState<Row extends { readonly id: string; readonly st
 ): Promise<PagedByState<Row>> {
   const interval = prefixInterval(keyOf(list.prefix));
   context.requirePermission({ kind: 'watch', ...keyRangeOf(interval) });
-  const [from, matches] = [Math.max(0, Math.trunc(Number(after)) || 0), matcherOf(filter)];
+  const [from, matches] = [Math.min(EARLIER_ROWS_MAX, Math.max(0, Math.trunc(Number(after)) || 0)), matcherOf(filter)];
   const firstRows = new Map(list.states.map((state) => [state, [] as Row[]]));
   const counts: Partial<Record<Row['state'], number>> = {};
   let total = 0;
@@ -36,13 +40,22 @@ export async function pageByState<Row extends { readonly id: string; readonly st
       const rows = row && firstRows.get(row.state);
       if (row !== undefined && rows !== undefined) {
         counts[row.state as Row['state']] = (counts[row.state as Row['state']] ?? 0) + 1;
-        total += Number(matches(row.id));
-        if (matches(row.id) && rows.length < from + PAGE_ROWS) rows.push(row);
+        const text = matches(row.id) ? JSON.stringify(row) : '';
+        if (text !== '' && text.length <= ROW_CHARS_MAX) {
+          // The copy holds no slice of the record, which may have a megabyte.
+          if (rows.length < from + PAGE_ROWS) rows.push(JSON.parse(text) as Row);
+          total += 1;
+        }
       }
       if (view.spend(RECORD_WORK + (found?.value.length ?? 0) / BYTES_PER_WORK)) yield;
     }
   });
 
   const rows = [...firstRows.values()].flat().slice(from, from + PAGE_ROWS);
-  return { rows, counts, total, next: from + PAGE_ROWS < total ? String(from + PAGE_ROWS) : undefined };
+  return {
+    rows,
+    counts,
+    total,
+    next: from + PAGE_ROWS < total && from < EARLIER_ROWS_MAX ? String(from + PAGE_ROWS) : undefined,
+  };
 }

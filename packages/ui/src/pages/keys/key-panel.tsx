@@ -193,9 +193,11 @@ function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; o
   );
 }
 
-function discard(name: JsonBytes, draft: Draft): void {
-  setDraft(name, undefined);
-  toast('Your edit was discarded.', { undo: () => setDraft(name, draft) });
+/** Replaces the key's draft, and offers to bring it back. */
+function discard(name: JsonBytes, next?: Draft): void {
+  const draft = drafts.value.get(name.base64);
+  setDraft(name, next);
+  if (draft) toast('Your edit was discarded.', { undo: () => discard(name, draft) });
 }
 
 /** Returns what the editor holds: the value that Save would store, or else the text as it was typed. */
@@ -221,7 +223,7 @@ function Footer({
           Save…
         </Button>
       )}
-      {draft && <Button onClick={() => discard(name, draft)}>Discard</Button>}
+      {draft && <Button onClick={() => discard(name)}>Discard</Button>}
       <span class="grow" />
       <Button icon="history" label="History of this key" onClick={() => navigate('history', asParam('key', name))}>
         History

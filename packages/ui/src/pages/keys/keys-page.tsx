@@ -152,7 +152,7 @@ function SearchTable({
           <>
             <span role="status">
               {isDone
-                ? `${formatCount(hits.length, 'hit')}${next || listed.from ? ' on this page,' : ''} in ${count}`
+                ? `${formatCount(hits.length, 'hit')} ${next || listed.from ? 'on this page, which covers' : 'in'} ${count}`
                 : progress}
             </span>
             {again}

@@ -49,7 +49,15 @@ export function NewKey({ typed }: { readonly typed: TypedKey }): VNode {
       onAction={create}
       onClose={() => (newKey.value = undefined)}
     >
-      <Field label="Key" error={error}>
+      <Field
+        label="Key"
+        error={error}
+        hint={
+          isHex && !isTypable(key)
+            ? 'This name has a line break or is not UTF-8, so it can be typed only in hex.'
+            : undefined
+        }
+      >
         <input
           class="mono"
           value={name}

@@ -17,6 +17,8 @@ import {
   withSpacingOf,
 } from './formats.js';
 
+/** The character that gives an emoji its colours. It has an effect that can be seen. */
+const EMOJI_STYLE = /(?<=\p{Extended_Pictographic})\ufe0f/gu;
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
 
 /** An editor's state: the source value, its original text in one format (`shown`), and the user's current text. */
@@ -134,7 +136,10 @@ function Parts({ part }: { readonly part: Part }): VNode {
 
 /** A text area can show no escapes, so a text that needs some is shown a second time. */
 function HiddenCharacters({ text }: { readonly text: string }): VNode | null {
-  const isHiding = useMemo(() => piecesOf(text, LAYOUT).some(({ isEscape }) => isEscape), [text]);
+  const isHiding = useMemo(
+    () => piecesOf(text.replaceAll(EMOJI_STYLE, ''), LAYOUT).some(({ isEscape }) => isEscape),
+    [text],
+  );
   if (!isHiding) return null;
   return (
     <>

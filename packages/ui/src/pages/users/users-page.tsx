@@ -162,7 +162,10 @@ export function UsersPage(): VNode {
       {!isEnabled && (
         <Notice tone="warn" title={`Authentication is disabled. ${AUTH_OFF_TEXT}`}>
           <div class="stack">
-            <p>These permissions apply once {!hasRoot && 'the user root exists and '}you enable authentication:</p>
+            <p>
+              These permissions apply once {!hasRoot && 'the user root exists and '}you enable authentication, which
+              gives root every permission:
+            </p>
             <Code text={enableAuthCommands(hasRoot)} />
           </div>
         </Notice>

@@ -4,7 +4,7 @@ import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { route, setParams } from '../../common/route.js';
 import { Button, confirm, KeyText, toast, withProgress } from '../../kit/index.js';
-import type { Job, JobChange } from '../../protocol/work.js';
+import type { Job, JobChange, PagedByState, PartRow } from '../../protocol/work.js';
 import { PART_REMOVAL } from './parts.js';
 import { withSameGuard } from './same-guard.js';
 
@@ -31,9 +31,11 @@ function followRemoval(job: { queue: string; id: string }, total: number, remova
   return withProgress(async (show) => {
     const ended = removal.then(() => 'ended');
     for (let left = total; ; ) {
-      show(`Removing the job's parts: ${formatNumber(total - left)} of ${formatNumber(total)}.`);
+      show(
+        `Removing the job's parts: ${formatNumber(total - left)} of ${formatNumber(total)}, each with its own parts.`,
+      );
       if (await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, PROGRESS_MS))])) return;
-      left = (await call('job/parts', job).catch(() => undefined))?.counts?.pending ?? left;
+      left = (await call('job/parts', job).catch(() => undefined))?.counts.pending ?? left;
     }
   });
 }
@@ -45,7 +47,7 @@ function confirmRemoval({ id, state, parent }: Job, pending: number): Promise<bo
       The job <KeyText value={id} wrap /> is deleted with its value
       {state === 'done' ? ' and its result.' : `. ${effect}`}
       {pending > 0 &&
-        ` So ${pending === 1 ? 'is' : 'are'} its ${formatCount(pending, 'pending part')}, with their own parts.`}
+        ` This also deletes its ${formatCount(pending, 'pending part')} and their own parts, except those in queues that you may not change.`}
       {parent && state !== 'done' && ` It is a part. ${PART_REMOVAL}`}
     </p>
   );
@@ -58,12 +60,12 @@ export function JobActions(props: {
   /** The revision at which the job was read. */
   readonly revision: number;
   readonly obstacle: string | undefined;
-  /** Numbers of pending and of lost parts. */
-  readonly left: number;
+  /** Number of lost parts. */
   readonly lost: number;
+  readonly onRemoving: (isRemoving: boolean) => void;
   readonly onChange: () => Promise<unknown>;
 }): VNode {
-  const { queue, job, revision, obstacle, left, lost, onChange } = props;
+  const { queue, job, revision, obstacle, lost, onRemoving, onChange } = props;
   const { id, state } = job;
 
   const apply = async (change: JobChange): Promise<void> => {
@@ -77,15 +79,20 @@ export function JobActions(props: {
     await onChange();
   };
 
+  // The panel's list of parts may not have arrived yet.
+  const countParts = async (): Promise<PagedByState<PartRow>['counts']> =>
+    job.parts ? (await call('job/parts', { queue, id })).counts : {};
   const remove = async (): Promise<void> => {
-    if (!(await confirmRemoval(job, left))) return;
-    await (left === 0 ? apply('remove') : followRemoval({ queue, id }, left, apply('remove')));
+    const { pending = 0 } = await countParts();
+    if (!(await confirmRemoval(job, pending))) return;
+    onRemoving(true);
+    const removal = apply('remove').finally(() => onRemoving(false));
+    await (pending === 0 ? removal : followRemoval({ queue, id }, pending, removal));
     if (route.peek().params.job === id) setParams({ job: undefined });
   };
   const retry = async (): Promise<void> => {
-    const { counts: now } = job.parts ? await call('job/parts', { queue, id }) : {};
-    const ended = (now?.failed ?? 0) + (now?.removed ?? 0);
-    if (ended === 0 || (await confirmRetry(ended))) await apply('retry');
+    const { failed = 0, removed = 0 } = await countParts();
+    if (failed + removed === 0 || (await confirmRetry(failed + removed))) await apply('retry');
   };
 
   const writes = { some: `${queue}/` };

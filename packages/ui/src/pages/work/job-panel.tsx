@@ -1,6 +1,6 @@
 /** One job: its value, its result, its last error and its attempts. */
 import type { VNode } from 'preact';
-import { useMemo } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { isLive } from '../../common/overview.js';
 import { type Resource, useCall } from '../../common/resource.js';
@@ -126,9 +126,11 @@ export function JobPanel(props: {
   const { queue, id, counts, workers, onChange } = props;
   const found = useCall('job', { queue, id }, POLLING);
   const { job: shown, ahead } = found.data ?? {};
+  // A removal deletes the parts first, which would look as if they were lost.
+  const [isRemoving, setRemoving] = useState(false);
   const parts = useCall(
     'job/parts',
-    hasParts(shown) ? { queue, id, ...namesRequest(PARTS_LIST) } : undefined,
+    hasParts(shown) && !isRemoving ? { queue, id, ...namesRequest(PARTS_LIST) } : undefined,
     LIST_POLLING,
   );
   const { pending: left = 0, lost = 0 } = parts.data?.counts ?? {};
@@ -138,7 +140,8 @@ export function JobPanel(props: {
   const reload = (): Promise<unknown> => Promise.all([found.reload(), parts.reload(), onChange()]);
   const footer = shown && (
     <JobActions
-      {...{ queue, obstacle, left, lost }}
+      {...{ queue, obstacle, lost }}
+      onRemoving={setRemoving}
       job={shown}
       revision={found.data?.revision ?? 0}
       onChange={reload}

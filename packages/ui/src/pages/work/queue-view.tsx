@@ -273,7 +273,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
           ) : (
             <>
               <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
-              <OverdueRepeats queue={counts} count={repeats.data?.counts?.overdue} />
+              <OverdueRepeats queue={counts} count={repeats.data?.counts.overdue} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <Filters queue={name} />
