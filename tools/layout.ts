@@ -30,12 +30,16 @@ const ORDER: Readonly<Record<string, string>> = {
   'state-machine':
     'model bytes keyspace auth codec read write snapshot history browse state-machine.ts watch reference .',
   'etcd-files': '.',
-  api: 'common node arguments store recipes/codecs recipes recipes/memo recipes/channel recipes/queue recipes/schedule recipes/transact .',
+  runtime: '.',
   io: 'interfaces ownership system passwords disk tls virtual .',
   wal: 'format .',
   transport: 'wire tcp virtual',
   replica: 'common members state requests timing versions time admission compaction snapshots checks boot .',
   backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload owner .',
+  store: 'common arguments contention backend retries leases writes kv .',
+  recipes: 'common cron codecs locks values memo channel rate-limit schedule transact .',
+  queue: 'common dispatch add inspect work manage .',
+  api: '.',
   member:
     'member/interface member/arguments member/start member/backup member/repair member member/reopening embedded .',
   adapters: 'waiting-calls.ts key-order.ts key-reader.ts prefixed-store.ts bounded-store.ts socket.io .',

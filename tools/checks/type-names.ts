@@ -3,10 +3,12 @@
 /** The names that several packages export, by those packages. */
 const SHARED: Readonly<Record<string, string>> = {
   // One thing, seen from several layers or from both ends of a connection.
-  'api ui': 'Job JobState Lease Lock Run Schedule',
-  'api io': 'Clock',
-  'api member': 'CloseOptions',
-  'api state-machine': 'KeyRange KeyValue WatchEvent WatchOptions',
+  'queue ui': 'Job JobState',
+  'recipes ui': 'Lock Run Schedule',
+  'store ui': 'Lease',
+  'io store': 'Clock',
+  'member store': 'CloseOptions',
+  'state-machine store': 'KeyRange KeyValue WatchEvent WatchOptions',
   'backup replica': 'Branch Timeline',
   'client replica': 'MemberList',
   'client grpc':
@@ -23,8 +25,8 @@ const SHARED: Readonly<Record<string, string>> = {
   'server ui': 'CallError Problem Scope',
   'state-machine ui': 'Difference Hit User',
   // Different things whose names are public.
-  'api proto': 'Codec',
-  'api simulator state-machine': 'Operation',
+  'proto recipes': 'Codec',
+  'simulator state-machine store': 'Operation',
   'member raft state-machine ui': 'Role',
   'member simulator': 'Caller',
 };

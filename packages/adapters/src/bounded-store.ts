@@ -1,6 +1,6 @@
 /** The keys of a cache: without a limit, or with `bytesMax`, which evicts the oldest of them. */
 import type { Bytes, Store, StoreError } from '@quorate/api';
-import { BoundedEntries } from '@quorate/api/internal';
+import { BoundedEntries } from '@quorate/recipes/internal';
 import { PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { DELETING_ERRORS, EXTENT } from './waiting-calls.js';
 

@@ -6,8 +6,8 @@
  * headers. Only those headers depend on a process's clock.
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 import { delayClose } from './waiting-calls.js';
 

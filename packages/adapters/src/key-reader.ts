@@ -4,7 +4,7 @@
  */
 
 import { type KeyValue, type Store } from '@quorate/api';
-import { maySucceedAlone } from '@quorate/api/common';
+import { maySucceedAlone } from '@quorate/store/common';
 
 type Found = (KeyValue | undefined)[];
 

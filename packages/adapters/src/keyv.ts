@@ -1,8 +1,8 @@
 /** The entry point `quorate/keyv`. Each of Keyv's namespaces gets a folder below the prefix. */
 import type { Store, StoreError } from '@quorate/api';
-import { checks, type OptionChecks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
-import { checkBytesMax } from '@quorate/api/internal';
+import { checkBytesMax } from '@quorate/recipes/internal';
+import { checks, type OptionChecks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { BoundedStore, CacheStore } from './bounded-store.js';
 import { Namespace } from './keyv-6.js';
 import { ADAPTER_CHECKS, type AdapterOptions, type PrefixedStore } from './prefixed-store.js';

@@ -1,9 +1,10 @@
 /** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bytes, PutResult, Store } from '@quorate/api';
-import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
-import { withFallback } from '@quorate/api/common';
-import { checkStore, hasStoppedByItself, isReopened, KEPT_STORE, untilAborted } from '@quorate/api/internal';
+import { checkStore } from '@quorate/api/check-store';
+import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/store/arguments';
+import { withFallback } from '@quorate/store/common';
+import { hasStoppedByItself, isReopened, KEPT_STORE, untilAborted } from '@quorate/store/internal';
 import { KeyOrder } from './key-order.js';
 import { KeyReader } from './key-reader.js';
 import { EXTENT } from './waiting-calls.js';

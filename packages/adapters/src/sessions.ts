@@ -6,8 +6,8 @@
  * the session is written again, so the reads of an active session never need to ask.
  */
 import { op, type PutSettings, type Store, type TimeToLive, when } from '@quorate/api';
-import { checks, type OptionChecks } from '@quorate/api/arguments';
-import { BasicStore } from '@quorate/api/internal';
+import { checks, type OptionChecks } from '@quorate/store/arguments';
+import { BasicStore } from '@quorate/store/internal';
 import { ADAPTER_CHECKS, type AdapterOptions, type Created, PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { EXTENT } from './waiting-calls.js';
 

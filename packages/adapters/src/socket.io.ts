@@ -1,6 +1,6 @@
 /** The entry point `quorate/socket.io`. */
 import type { Operation, Store } from '@quorate/api';
-import { checks, type OptionChecks } from '@quorate/api/arguments';
+import { checks, type OptionChecks } from '@quorate/store/arguments';
 import type { Adapter } from 'socket.io-adapter';
 import { ADAPTER_CHECKS, PrefixedStore } from './prefixed-store.js';
 import { ChannelAdapter } from './socket.io/adapter.js';

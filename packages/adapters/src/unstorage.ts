@@ -1,6 +1,6 @@
 /** The entry point `quorate/unstorage`. */
 import type { Store, StoreError, WatchBatch } from '@quorate/api';
-import { checks, type OptionChecks } from '@quorate/api/arguments';
+import { checks, type OptionChecks } from '@quorate/store/arguments';
 import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 
 export interface DriverOptions extends AdapterOptions {

@@ -3,7 +3,7 @@
  * overwrite, and reads share a request, so a hot key needs few requests.
  */
 import { type Bytes, runOutsideTransactionScope, type Store, StoreError } from '@quorate/api';
-import { pause } from '@quorate/api/common';
+import { pause } from '@quorate/store/common';
 
 /** The part of an entry that a write overwrites. Each part includes those with lower numbers, except `unknown`. */
 export const EXTENT = { unknown: 0, expiry: 1, existingValue: 2, all: 3 } as const;

@@ -1,13 +1,13 @@
 /** Keeps an application's one store and its background tasks, across reloads of the application's modules. */
 
-import { checks } from './arguments/store-checks.js';
+import { onAbort } from '@quorate/runtime/on-abort';
+import { checks } from '@quorate/store/arguments/store-checks';
+import { type CloseOptions, DRAIN_TIMEOUT_MS } from '@quorate/store/basic-store';
+import { pause, systemClock } from '@quorate/store/common/clock';
+import { invalid, STORE_CLOSED, StoreError } from '@quorate/store/common/errors';
+import { repeat, untilAborted } from '@quorate/store/common/restarts';
+import { fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/store/stops';
 import { checkStore } from './check-store.js';
-import { pause, systemClock } from './common/clock.js';
-import { invalid, STORE_CLOSED, StoreError } from './common/errors.js';
-import { onAbort } from './common/on-abort.js';
-import { repeat, untilAborted } from './common/repeat.js';
-import { type CloseOptions, DRAIN_TIMEOUT_MS } from './store/basic-store.js';
-import { fileLossOf, hasStoppedByItself, KEPT_STORE } from './store/stops.js';
 import type { Store } from './store.js';
 
 /**

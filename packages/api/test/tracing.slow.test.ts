@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { instrumentBackend } from '../src/store/instrumented-backend.js';
+import { instrumentBackend } from '@quorate/store/backend/instrumented-backend';
 import { STORES } from './stores.js';
 
 type Event = Readonly<Record<string, unknown>>;

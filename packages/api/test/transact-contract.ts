@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
+import { runOutsideTransactionScope } from '@quorate/store/backend/transaction-scope';
 import { z } from 'zod';
-import { runOutsideTransactionScope } from '../src/store/transaction-scope.js';
 import type { Opened } from './local-stores.js';
 
 function texts(found: readonly (KeyValue | undefined)[]): string {

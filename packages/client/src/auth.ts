@@ -1,9 +1,9 @@
 /** `client.auth`: etcd's Auth service. */
 
 import { Buffer } from 'node:buffer';
-import type { SelectingKeys } from '@quorate/api/arguments';
-import { checks, rangeOfKeys } from '@quorate/api/arguments';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
+import type { SelectingKeys } from '@quorate/store/arguments';
+import { checks, rangeOfKeys } from '@quorate/store/arguments';
 import type { ClientCallOptions } from './arguments/options.js';
 import { CALL_CHECKS } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';

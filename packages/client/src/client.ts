@@ -1,7 +1,7 @@
 /** The connection to a Quorate or etcd cluster, with the calls that no store has. */
 
-import { checks } from '@quorate/api/arguments';
 import type { MessageInit, Method } from '@quorate/proto';
+import { checks } from '@quorate/store/arguments';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
 import type { ClientCallOptions } from './arguments/options.js';
 import { CALL_CHECKS } from './arguments/options.js';

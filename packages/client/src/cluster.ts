@@ -1,8 +1,8 @@
 /** The members of the cluster: `client.cluster`. */
 
-import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
 import { type Member, SERVICES } from '@quorate/proto';
+import type { Check, OptionChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
 import type { ClientCallOptions } from './arguments/options.js';
 import { CALL_CHECKS, memberId } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';

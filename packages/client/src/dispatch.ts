@@ -1,8 +1,8 @@
 /** The stream between a queue's worker and the dispatcher in a member. See Backend.dispatch(). */
 
-import type { DispatchWorker, SendToDispatcher } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
+import type { DispatchWorker, SendToDispatcher } from '@quorate/store/internal';
 import type { Calls } from './calls/calls.js';
 import { explainDenial } from './common/denials.js';
 import { isGrpcError, isTransient } from './common/errors.js';

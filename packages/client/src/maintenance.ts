@@ -1,10 +1,10 @@
 /** Status, backups, alarms and leadership: `client.maintenance`. */
 
 import { systemClock } from '@quorate/api';
-import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { shareDeadline } from '@quorate/api/common';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
+import type { Check, OptionChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { shareDeadline } from '@quorate/store/common';
 import type { ClientCallOptions } from './arguments/options.js';
 import { CALL_CHECKS, memberId } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BasicStore } from '@quorate/api/internal';
 import { ETCD_ERRORS } from '@quorate/proto';
+import { BasicStore } from '@quorate/store/internal';
 import { grpcError } from '../src/common/errors.js';
 import { type Wire, WireBackend } from '../src/common/wire-backend.js';
 

@@ -1,7 +1,7 @@
 /** The mutation-testing command. It applies each mutant in turn, tries to detect it, and prints the results. */
 
 import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { mutants, withoutMutant } from './catalogue.js';
 import { type Limits, runTest, simulate } from './hunt.js';
 import type { Mutant } from './mutant.js';

@@ -58,7 +58,9 @@ function testsOf(folder: string): TestPath {
   return (name) => `packages/${folder}/dist/test/${name}.test.js`;
 }
 
-export const inApi: Editor = editorOf('api');
+export const inStore: Editor = editorOf('store');
+export const inRecipes: Editor = editorOf('recipes');
+export const inQueue: Editor = editorOf('queue');
 export const inIo: Editor = editorOf('io');
 export const inWal: Editor = editorOf('wal');
 export const inTransport: Editor = editorOf('transport');

@@ -1,5 +1,5 @@
 /** Mutants that break client responses or the state machine. */
-import { inApi, inReplica, inStateMachine, type Mutant, replicaTest, stateMachineTest } from './mutant.js';
+import { inRecipes, inReplica, inStateMachine, type Mutant, replicaTest, stateMachineTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
   {
@@ -196,9 +196,7 @@ export const requests: readonly Mutant[] = [
     name: 'transaction-misses-insertion',
     planted: 'transact(): a key that is added to a range that was read is no conflict',
     kind: 'safety',
-    edits: [
-      inApi('recipes/transact/read-set', 'modRevision: this.revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER'),
-    ],
+    edits: [inRecipes('transact/read-set', 'modRevision: this.revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER')],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
@@ -207,7 +205,7 @@ export const requests: readonly Mutant[] = [
     name: 'transaction-misses-deletion',
     planted: 'transact(): a key that is deleted from a range that was read is no conflict',
     kind: 'safety',
-    edits: [inApi('recipes/transact/read-set', 'this.#guardKey(key, modRevision);', ';')],
+    edits: [inRecipes('transact/read-set', 'this.#guardKey(key, modRevision);', ';')],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
@@ -216,7 +214,7 @@ export const requests: readonly Mutant[] = [
     name: 'transaction-reads-two-revisions',
     planted: 'transact(): concurrent first reads each take the newest revision',
     kind: 'safety',
-    edits: [inApi('recipes/transact/read-batcher', 'this.#firstRead = reading.then(ended, ended);', '')],
+    edits: [inRecipes('transact/read-batcher', 'this.#firstRead = reading.then(ended, ended);', '')],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },

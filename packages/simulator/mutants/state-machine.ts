@@ -1,9 +1,9 @@
 /** Mutants that break leases, watches, locks and the bounds of counters. */
 import {
-  inApi,
   inReplica,
   inServer,
   inStateMachine,
+  inStore,
   type Mutant,
   replicaTest,
   serverTest,
@@ -32,7 +32,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'bound-not-sent',
     planted: 'increment(): the request lacks its max, so a show is oversold',
     kind: 'safety',
-    edits: [inApi('store/bounded-increments', 'max: by > 0 ? max : undefined', 'max: undefined')],
+    edits: [inStore('backend/bounded-increments', 'max: by > 0 ? max : undefined', 'max: undefined')],
     recipe: 'counter',
   },
   {

@@ -1,7 +1,7 @@
 /** Broadcasts to the clients of Socket.IO servers from a process that has no server. */
 import type { Operation } from '@quorate/api';
-import { type Check, checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+import { type Check, checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { type BroadcastFlags, MessageType } from 'socket.io-adapter';
 import type { PrefixedStore } from '../prefixed-store.js';
 import { delayClose } from '../waiting-calls.js';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { Store, StoreError } from '@quorate/api';
-import { onAbort } from '@quorate/api/common';
+import { onAbort } from '@quorate/runtime/on-abort';
 import { MessageType } from 'socket.io-adapter';
 import { MAIN, type MessageData, NO_PEER, type ServerMessage } from './messages.js';
 import { HEARTBEAT_MS, PeerServers } from './peers.js';

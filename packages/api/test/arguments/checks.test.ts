@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
-import { checks } from '../../src/arguments/store-checks.js';
+import { checks } from '@quorate/store/arguments/store-checks';
 
 const BYTE_CHECKS = [checks.textOrBytes, checks.uint8Array, checks.sharedBytes, checks.bytes];
 

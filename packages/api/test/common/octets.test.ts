@@ -1,7 +1,7 @@
 /** Tests that the byte arrays which the client returns in browsers behave like a Node.js Buffer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TextBytes } from '../../src/common/octets.js';
+import { TextBytes } from '@quorate/store/common/octets';
 
 test("the browser's Buffer substitute decodes and compares bytes like a Node.js Buffer", () => {
   const samples = [Buffer.from(''), Buffer.from('\ufeffhé'), Buffer.from(Array.from({ length: 256 }, (_, at) => at))];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { onlyNewProgress } from '../../src/common/progress.js';
+import { onlyNewProgress } from '@quorate/store/common/progress';
 
 test('a download that keeps restarting reports progress only when it gets further than before', () => {
   const seen: number[] = [];

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
-import { onAbort } from '../../src/common/on-abort.js';
-import { checkOnRead, linkSignals } from '../../src/common/signals.js';
+import { onAbort } from '@quorate/runtime/on-abort';
+import { checkOnRead, linkSignals } from '@quorate/store/common/signals';
 
 test('checkOnRead() does not recurse endlessly when its callback reads signal.aborted', () => {
   const controller = new AbortController();

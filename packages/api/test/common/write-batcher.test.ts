@@ -1,7 +1,7 @@
 /** Tests when gathered writes are sent while an earlier one has no response. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { WriteBatcher } from '../../src/common/write-batcher.js';
+import { WriteBatcher } from '@quorate/store/contention/write-batcher';
 
 test('a write batch is flushed when a key repeats, the batch is full, or the store starts closing', () => {
   const sent: string[] = [];

@@ -1,7 +1,7 @@
 /** Tests current() at every kind of store. Only etcd and a browser make the store sort the cached keys. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BasicStore } from '../../src/store/basic-store.js';
+import { BasicStore } from '@quorate/store/basic-store';
 import { shareOfStores } from '../store-shares.js';
 
 for (const kind of shareOfStores(2)) {

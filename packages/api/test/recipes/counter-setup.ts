@@ -1,7 +1,7 @@
 /** The setup that the tests of counters share. */
 import type { Store, StoreError } from '@quorate/api';
 import type { TestStore } from '@quorate/member/test-store';
-import { pause } from '../../src/common/clock.js';
+import { pause } from '@quorate/store/common/clock';
 
 export async function settled<Result>({ clock }: TestStore, work: Promise<Result>): Promise<Result> {
   const over = work.then(() => true);

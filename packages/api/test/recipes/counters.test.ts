@@ -5,9 +5,9 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Backend, op, type Store, Writes, when } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { StoreError as Refusal } from '../../src/common/errors.js';
-import { BasicStore } from '../../src/store/basic-store.js';
-import { boundedIncrementsIn } from '../../src/store/bounded-increments.js';
+import { boundedIncrementsIn } from '@quorate/store/backend/bounded-increments';
+import { BasicStore } from '@quorate/store/basic-store';
+import { StoreError as Refusal } from '@quorate/store/common/errors';
 import { countOf, offer, settled } from './counter-setup.js';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseCron, storedTimesAfter } from '@quorate/recipes/cron/cron';
 import { Cron } from 'croner';
-import { parseCron, storedTimesAfter } from '../../src/recipes/cron.js';
 
 const NOW_MS = Date.parse('2030-01-01T02:00:00Z');
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/member/test-store';
+import { BasicStore } from '@quorate/store/basic-store';
 import { z } from 'zod';
-import { BasicStore } from '../../src/store/basic-store.js';
 import { testStoreIn } from '../local-stores.js';
 import { OPTIONS, sleep } from './memo-setup.js';
 

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/member/test-store';
-import { pause } from '../../src/common/clock.js';
-import { LocalLocks } from '../../src/common/local-locks.js';
+import { pause } from '@quorate/store/common/clock';
+import { LocalLocks } from '@quorate/store/contention/local-locks';
 
 const LOAD_MS = 60_000;
 const DEADLINE_MS = 10_000;

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { type Run, type ScheduleOptions, StoreError } from '@quorate/api';
 import { TestProcess } from '@quorate/member/serving';
 import { type TestStore, testStore } from '@quorate/member/test-store';
+import { pause } from '@quorate/store/common/clock';
 import { waitUntil } from '@quorate/testkit';
-import { pause } from '../../src/common/clock.js';
 import { openMember } from '../local-stores.js';
 import { shareOfStores } from '../store-shares.js';
 

@@ -1,7 +1,7 @@
 /** The setup that the tests of shared requests have in common. */
 import type { TestContext } from 'node:test';
 import type { TestStore } from '@quorate/member/test-store';
-import { BasicStore } from '../../src/store/basic-store.js';
+import { BasicStore } from '@quorate/store/basic-store';
 
 export const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));

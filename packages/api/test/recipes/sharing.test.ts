@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
-import { BasicStore } from '../../src/store/basic-store.js';
+import { BasicStore } from '@quorate/store/basic-store';
 import { countWatches, times } from './sharing-setup.js';
 
 test('all loops that follow one key share a watch, which ends with the last loop', async (t) => {

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
+import { StoreError } from '@quorate/store/common/errors';
+import { OnceMarkers } from '@quorate/store/writes/once-markers';
 import { QUORATE_ETCD } from '@quorate/testkit';
-import { StoreError } from '../../src/common/errors.js';
-import { OnceMarkers } from '../../src/store/once-markers.js';
 import { MODES } from '../local-stores.js';
 import { openClients } from '../stores.js';
 

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MessageInit, RangeRequest } from '@quorate/proto';
-import { systemClock } from '../../src/common/clock.js';
-import { StoreError } from '../../src/common/errors.js';
-import { transact } from '../../src/recipes/transact/transact.js';
-import type { Backend, RangeResult } from '../../src/store/backend.js';
-import { BasicStore } from '../../src/store/basic-store.js';
+import { transact } from '@quorate/recipes/transact/transact';
+import type { Backend, RangeResult } from '@quorate/store/backend/backend';
+import { BasicStore } from '@quorate/store/basic-store';
+import { systemClock } from '@quorate/store/common/clock';
+import { StoreError } from '@quorate/store/common/errors';
 
 type Range = MessageInit<RangeRequest>;
 

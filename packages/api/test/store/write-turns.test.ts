@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
-import { systemClock } from '../../src/common/clock.js';
-import { StoreError } from '../../src/common/errors.js';
-import { BasicStore } from '../../src/store/basic-store.js';
-import { WriteTurns } from '../../src/store/write-turns.js';
+import { BasicStore } from '@quorate/store/basic-store';
+import { systemClock } from '@quorate/store/common/clock';
+import { StoreError } from '@quorate/store/common/errors';
+import { WriteTurns } from '@quorate/store/writes/emulated-write-queue';
 
 const CALLS = 200;
 const NO_BOUNDS = (): object => ({});

@@ -13,7 +13,7 @@
  *   64 kB.
  * - A read or listing without a response is reported after 30 s plus a second for 64 kB, and fails after 10 minutes.
  */
-import { backoffMs } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
 import { BucketError } from '../common/errors.js';
 import type { Bucket, ListedFile } from './bucket.js';
 

@@ -1,7 +1,9 @@
 /** Reads the small files that settings name: keys, credentials and certificate authorities. */
 
 import { createReadStream } from 'node:fs';
-import { decodeTextFile, messageOf, unreadableFileError } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
+import { decodeTextFile } from '@quorate/common/text-encoding';
+import { unreadableFileError } from '@quorate/common/unreadable';
 import { invalidSetting } from './target.js';
 
 const BYTES_MAX = 1024 * 1024;

@@ -1,6 +1,7 @@
 /** The time limits that a backup's owner and a restore agree on (format/owner-notes.ts), and their clocks. */
-import { onAbort } from '@quorate/api/common';
+
 import type { Clock, EventLoop, WallClock } from '@quorate/io';
+import { onAbort } from '@quorate/runtime/on-abort';
 import { RETRY_POLICY, timeoutMessage } from '../bucket/retrying-bucket.js';
 import { BucketError } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';

@@ -1,7 +1,7 @@
 /** Guards a restore of the latest moment against a cluster that still writes the backup, now or later. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { BACKUP_INTERVAL_MS } from '../common/options.js';
 import type { Archive } from '../format/archive.js';
 import { recordRestore } from '../format/notes.js';

@@ -3,7 +3,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { nodePlatform } from '@quorate/io/node';
 import { ReplicatedState, StateStream } from '@quorate/replica';
 import { StateReader, type StateSink } from '@quorate/state-machine';

@@ -4,7 +4,7 @@
  * Retries have two levels. The archive retries single requests for as long as the bucket is unavailable. After an error
  * that needs an operator, such as a missing permission, retry() runs the whole step again.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { Clock, EventLoop } from '@quorate/io';
 import { type RetryPolicy, retryDelayMs, timeoutMessage } from '../bucket/retrying-bucket.js';
 import type { Archive } from '../format/archive.js';

@@ -4,7 +4,7 @@
  * Freeing space must need no space. So this job writes nothing and waits for no other job, and while requests fail, as
  * in a bucket that is out of space, it also runs each minute on a listing of its own [U5].
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { ArchiveError } from '../common/errors.js';
 import { readNotes } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';

@@ -7,7 +7,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/member';
 import { restoredToken, type StaticIds } from '@quorate/member/starting';
 import { parseInitialCluster } from '@quorate/server/config';

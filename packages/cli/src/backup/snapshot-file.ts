@@ -8,7 +8,7 @@
 import type { Stats } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { inspectSnapshot, type SnapshotSummary } from '@quorate/member';
 import { isMemberError, writeSnapshotFile } from '@quorate/member/starting';

@@ -1,8 +1,8 @@
 /** Reads and writes the files in the directory of `quorate certificates`. */
 import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { parseCertificates, parsePrivateKey } from '@quorate/api/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/io/tls';
+import { parseCertificates, parsePrivateKey } from '@quorate/runtime/tls-files';
 import { TLS_DIR_FILES, USERS_CA } from '@quorate/server/config';
 
 /** One of the directory's two CAs: its common name and its files. */

@@ -1,10 +1,11 @@
 /** Makes the single call of a command such as `put`: through the client, or as JSON if no endpoint speaks HTTP/2. */
 
-import { messageOf, outcomeOf } from '@quorate/api/common';
 import { Client, StoreError } from '@quorate/client';
 import { grpcError } from '@quorate/client/errors';
 import { searchOnce } from '@quorate/client/search';
+import { messageOf } from '@quorate/common/message-of';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
+import { outcomeOf } from '@quorate/store/common';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { allEndpointsFailed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';

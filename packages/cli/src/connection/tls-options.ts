@@ -6,10 +6,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
-import { unreadableFileError } from '@quorate/api/common';
-import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
+import { unreadableFileError } from '@quorate/common/unreadable';
 import { readRevocations, revocationIdOf } from '@quorate/io/revocations';
+import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/runtime/tls-files';
 import { TLS_DIR_FILES } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';

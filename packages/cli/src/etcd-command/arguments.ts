@@ -6,8 +6,8 @@
  * Flags have priority over ETCD_* variables, and empty variables are ignored.
  */
 
-import { nearest } from '@quorate/api/common';
 import { boolean, mergedVariableErrors, parseDurationMs, VARIABLES } from '@quorate/server/config';
+import { nearest } from '@quorate/store/common';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 
 export type Arguments =

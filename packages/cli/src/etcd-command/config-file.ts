@@ -5,8 +5,9 @@
  * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a
  * secret.
  */
-import { nearest } from '@quorate/api/common';
+
 import { printable } from '@quorate/server/common';
+import { nearest } from '@quorate/store/common';
 import { SettingsFiles } from '../common/settings-files.js';
 import { ALLOWED_VALUES, type Arguments, type FlagValues, validateFlagValue } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';

@@ -4,7 +4,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { SERVICES } from '@quorate/proto';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import type { CommandContext } from '../connection/client-command.js';

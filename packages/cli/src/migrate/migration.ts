@@ -21,11 +21,11 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { withIdleTimeout } from '@quorate/api/common';
-import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 import type { ClientStore } from '@quorate/client';
 import { type KeyValue, op, StoreError, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
+import { groupPrefixOf, sequenceOf } from '@quorate/queue/internal';
+import { withIdleTimeout } from '@quorate/store/common';
 import { identityOf } from '../connection/cluster-identity.js';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';

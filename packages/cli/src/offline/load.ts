@@ -1,8 +1,8 @@
 /** Finds out what the path of `--offline` holds, loads it into memory, and says what was read. */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
-import { messageOf } from '@quorate/api/common';
 import { TIMELINES_FOLDER } from '@quorate/backup';
 import { etcdDatabaseIn } from '@quorate/backup/etcd';
+import { messageOf } from '@quorate/common/message-of';
 import { isFileManagerFile } from '@quorate/io/node';
 import { readBackupState, readDirectoryState } from '@quorate/member/starting';
 import { printable } from '@quorate/server/common';

@@ -5,8 +5,8 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { systemClock } from '@quorate/api';
-import { inProcessServers } from '@quorate/api/in-process';
 import { Standalone } from '@quorate/member/serving';
+import { inProcessServers } from '@quorate/runtime/in-process';
 import { socketEndpoint } from '@quorate/server/common';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import { TrustedHttpServer } from '@quorate/server/ui/trusted-http';

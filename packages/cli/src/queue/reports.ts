@@ -3,7 +3,6 @@
  * escapes control characters.
  */
 
-import { isAgeSampled } from '@quorate/api/internal';
 import {
   type ClientStore,
   type JobState,
@@ -14,6 +13,7 @@ import {
   StoreError,
 } from '@quorate/client';
 import { pluralize } from '@quorate/common/plural';
+import { isAgeSampled } from '@quorate/queue/internal';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { formatDuration, formatUtcTime } from '../common/times.js';

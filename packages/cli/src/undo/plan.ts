@@ -5,7 +5,7 @@
  * compaction of the state that they come from. It is packed into buffers, so that a million keys take little more
  * memory than their bytes.
  */
-import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
+import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/queue/internal';
 import { hasRecipePrefix, reasonToSkip, TransactionPacker } from '@quorate/server/common';
 
 /** A key in one of the two states. */

@@ -2,8 +2,8 @@
  * Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key.
  */
 
-import { delayPutOf, listQueuesOf } from '@quorate/api/internal';
 import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
+import { delayPutOf, listQueuesOf } from '@quorate/queue/internal';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 const CONCURRENT_TXNS_MAX = 8;

@@ -1,8 +1,8 @@
 /** The options of a client, their defaults and their limits. */
 
-import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+import type { Check, OptionChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import type { Password, PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { TLS_CHECKS, type TlsConnectOptions, type TlsOptions, tlsConnectOptionsOf } from './tls-options.js';

@@ -1,6 +1,6 @@
 /** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379` or `unix:/run/quorate.sock`. */
-import { describeType } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+import { describeType } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 
 const ENDPOINTS_MAX = 64;
 

@@ -1,7 +1,7 @@
 /** The options that every call of a Client has, and the check of a member's id. */
-import type { Check, OptionChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+import type { Check, OptionChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { originOf } from './endpoints.js';
 
 export interface ClientCallOptions {

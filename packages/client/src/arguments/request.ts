@@ -3,10 +3,11 @@
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 
-import type { Check } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { invalid, messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
+import type { Check } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 
 interface Field {
   readonly type: string;

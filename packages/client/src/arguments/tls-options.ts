@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
 import type { ConnectionOptions, SecureContext, SecureContextOptions } from 'node:tls';
-import { checks, describeValue, type OptionChecks } from '@quorate/api/arguments';
-import { invalid, messageOf, unreadableFileError } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
+import { unreadableFileError } from '@quorate/common/unreadable';
 import {
   checkKeyPair,
   describeExpiry,
@@ -16,7 +16,9 @@ import {
   type TlsFile,
   type Validity,
   validityOf,
-} from '@quorate/api/tls-files';
+} from '@quorate/runtime/tls-files';
+import { checks, describeValue, type OptionChecks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 
 /** The node:tls options for certificates and ciphers. */
 type Trust =

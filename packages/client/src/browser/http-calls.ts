@@ -1,7 +1,7 @@
 /** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
 
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
-import { messageOf, onProgressOf, pause } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import {
   type AnyMethod,
   type Codec,
@@ -13,6 +13,7 @@ import {
 } from '@quorate/proto';
 import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
+import { onProgressOf, pause } from '@quorate/store/common';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { explainDenial } from '../common/denials.js';
 import { clientError, grpcError, isGrpcError, isTransient, tooLargeErrorOf } from '../common/errors.js';

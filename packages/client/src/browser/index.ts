@@ -4,8 +4,8 @@
  */
 
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
-import { invalid } from '@quorate/api/common';
 import { SERVICES } from '@quorate/proto';
+import { invalid } from '@quorate/store/common';
 import { ignoreDenialOfEtcd } from '../common/errors.js';
 import type { Password } from '../common/password.js';
 import { leaseCallsOf, WireBackend } from '../common/wire-backend.js';

@@ -6,17 +6,18 @@
  */
 
 import { type DeduplicatedWrite, RequestIdIssuer, systemClock } from '@quorate/api';
-import { invalid, messageOf, onProgressOf, tagAsDeduplicated } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
+import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
+import { refusalOf } from '@quorate/proto/refusal-texts';
+import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
+import { invalid, onProgressOf, tagAsDeduplicated } from '@quorate/store/common';
 import {
   decideRetry,
   mayAbandonMember,
   preserveUnknownOutcome,
   type RetryContext,
   shouldTryOtherMember,
-} from '@quorate/api/internal';
-import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
-import { refusalOf } from '@quorate/proto/refusal-texts';
-import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
+} from '@quorate/store/internal';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { ClientCallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';

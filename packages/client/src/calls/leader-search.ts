@@ -6,8 +6,9 @@
  * cluster and term match and the response has taken at most 1.5 times the first one's plus 10 ms. Within a term,
  * searches are 1 to 60 s apart.
  */
-import type { FoundLeader } from '@quorate/api/internal';
+
 import type { StatusResponse } from '@quorate/proto';
+import type { FoundLeader } from '@quorate/store/internal';
 import type { Connection } from '../transport/connection.js';
 import { setStallTolerantTimeout } from '../transport/timers.js';
 

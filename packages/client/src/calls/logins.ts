@@ -6,9 +6,11 @@
  * retrying. Any other refused password fails the calls.
  */
 import { systemClock } from '@quorate/api';
-import { backoffMs, messageOf, pause } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
+import { messageOf } from '@quorate/common/message-of';
 import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
+import { pause } from '@quorate/store/common';
 import { type PasswordSource, passwordOf } from '../common/password.js';
 import type { Token } from './tokens.js';
 import { UnaryAttemptFailure } from './unary.js';

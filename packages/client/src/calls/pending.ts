@@ -5,8 +5,9 @@
  * the same signal share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it
  * has a signal of its own.
  */
-import { type OnProgress, onlyNewProgress } from '@quorate/api/common';
+
 import { GRPC_CODES } from '@quorate/proto';
+import { type OnProgress, onlyNewProgress } from '@quorate/store/common';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import type { CallFailure } from '../common/errors.js';
 import type { Backoff } from '../transport/backoff.js';

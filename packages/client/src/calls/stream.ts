@@ -1,8 +1,8 @@
 /** A streaming call as an async iterable, with a bounded receive buffer and backpressure on the server. */
 
 import { StoreError } from '@quorate/api';
-import { invalid } from '@quorate/api/common';
 import { type Codec, GRPC_CODES, type MessageInit } from '@quorate/proto';
+import { invalid } from '@quorate/store/common';
 import { checkMessage } from '../arguments/request.js';
 import { type CallFailure } from '../common/errors.js';
 import { cancelMessageOf } from '../transport/cancellation.js';

@@ -1,5 +1,5 @@
 /** One attempt at a call with one request and one response. */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { type Codec, GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import type { Connection } from '../transport/connection.js';

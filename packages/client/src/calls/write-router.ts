@@ -1,12 +1,12 @@
 /**
- * Sends writes directly to the leader, using the LeaderRoute of @quorate/api. Each connection to the preferred endpoint
- * gets a new route, because it may reach a different cluster.
+ * Sends writes directly to the leader, using the LeaderRoute of @quorate/store. Each connection to the preferred
+ * endpoint gets a new route, because it may reach a different cluster.
  */
 import { systemClock } from '@quorate/api';
-import { LeaderRoute } from '@quorate/api/internal';
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
+import { LeaderRoute } from '@quorate/store/internal';
 import { Connection, type ConnectionDependencies } from '../transport/connection.js';
 import { headerOf } from './high-water.js';
 import { findLeader, type LeaderSearchDependencies } from './leader-search.js';

@@ -2,8 +2,9 @@
  * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the
  * error by its exact text.
  */
-import { textOf } from '@quorate/api/arguments';
+
 import { type TxnKeyRange, txnKeyRanges } from '@quorate/proto/txn-parts';
+import { textOf } from '@quorate/store/arguments';
 import { isGrpcError } from './errors.js';
 
 const KEYS_MAX = 5;

@@ -1,10 +1,10 @@
 /** Makes the errors of failed requests. Each error's `outcome` says whether the request may have been applied. */
 
 import { type ErrorCode, type Outcome, StoreError } from '@quorate/api';
-import { type CallFailure, outcomeOf } from '@quorate/api/common';
 import { etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
 import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS, type RefusalCode } from '@quorate/proto/refusals';
+import { type CallFailure, outcomeOf } from '@quorate/store/common';
 
 export type { CallFailure };
 

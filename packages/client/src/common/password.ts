@@ -1,6 +1,7 @@
 /** The password of a client, for Node.js and for browsers. */
 import { bounded, type CallOptions, systemClock } from '@quorate/api';
-import { invalid, messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
+import { invalid } from '@quorate/store/common';
 
 /** A password, or a function that returns the current one. */
 export type Password = string | (() => string | Promise<string>);

@@ -4,9 +4,9 @@
  * and a cache would miss the client's own write for longer.
  */
 import type { KeyRange } from '@quorate/api';
-import { type KeySpan, overlaps, spanOf } from '@quorate/api/arguments';
 import { type AnyMethod, type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { txnKeyRanges } from '@quorate/proto/txn-parts';
+import { type KeySpan, overlaps, spanOf } from '@quorate/store/arguments';
 
 const { Put, DeleteRange, Txn } = SERVICES['etcdserverpb.KV'];
 const { LeaseRevoke } = SERVICES['etcdserverpb.Lease'];

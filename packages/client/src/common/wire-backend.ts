@@ -20,8 +20,6 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { toOwnedBytes } from '@quorate/api/arguments';
-import { type PlainPutOptions, putOf } from '@quorate/api/internal';
 import {
   type MessageInit,
   type Method,
@@ -31,6 +29,8 @@ import {
   type TxnRequest,
 } from '@quorate/proto';
 import { hasOperations } from '@quorate/proto/txn-parts';
+import { toOwnedBytes } from '@quorate/store/arguments';
+import { type PlainPutOptions, putOf } from '@quorate/store/internal';
 import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];

@@ -2,7 +2,7 @@
  * Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have
  * failed.
  */
-import { backoffMs, jittered } from '@quorate/api/common';
+import { backoffMs, jittered } from '@quorate/common/backoff';
 import type { Settings } from '../arguments/client-options.js';
 
 export class Backoff {

@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
-import { linkSignals, pause, systemClock } from '@quorate/api/common';
+import { linkSignals, pause, systemClock } from '@quorate/store/common';
 
 /** Builds the error message for an abort reason of any type. */
 export function cancelMessageOf(reason: unknown): string {

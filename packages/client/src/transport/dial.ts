@@ -1,8 +1,8 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import type * as Tls from 'node:tls';
-import { inProcessServers } from '@quorate/api/in-process';
-import { rotatingLookup } from '@quorate/api/lookups';
+import { inProcessServers } from '@quorate/runtime/in-process';
+import { rotatingLookup } from '@quorate/runtime/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { TlsConnectOptions } from '../arguments/tls-options.js';
 

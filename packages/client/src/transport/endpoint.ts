@@ -5,7 +5,7 @@
  * An address is not a member: behind a load balancer, or under a name with changing addresses, the next connection may
  * reach another one. So redial() looks for a healthy member at the same address.
  */
-import { backoffMs, jittered } from '@quorate/api/common';
+import { backoffMs, jittered } from '@quorate/common/backoff';
 import { Connection, type ConnectionDependencies } from './connection.js';
 
 /**

@@ -2,7 +2,7 @@
  * Endpoint failover. All calls use the same endpoint until it fails or stops responding. Concurrent calls share one
  * search for a reachable endpoint.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Connection, ConnectionDependencies } from './connection.js';
 import { Endpoint } from './endpoint.js';

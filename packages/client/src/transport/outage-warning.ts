@@ -5,7 +5,7 @@
  *
  * Only a failed search raises the warning. So no timer runs, and a client that nobody uses stays quiet.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { Settings } from '../arguments/client-options.js';
 
 const OUTAGE_MS = 60_000;

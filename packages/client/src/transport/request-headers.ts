@@ -6,9 +6,9 @@
  * server cache such blocks.
  */
 
-import { invalid } from '@quorate/api/common';
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
 import { REQUEST_ID_ENCODING } from '@quorate/proto/request-ids';
+import { invalid } from '@quorate/store/common';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 
 /** A call's metadata, with names in lower case. */

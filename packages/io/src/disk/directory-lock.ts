@@ -19,7 +19,7 @@
 import { randomInt } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { suspendAwareNow } from '@quorate/api/common';
+import { suspendAwareNow } from '@quorate/runtime/suspend-aware-clock';
 import { DiskError } from '../interfaces/disk.js';
 import { LockRenewer, type Ownership } from '../ownership/ownership.js';
 import { Takeover } from '../ownership/takeover.js';

@@ -8,7 +8,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, rootCertificates, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import { trustAnchorOf } from '@quorate/api/tls-files';
+import { trustAnchorOf } from '@quorate/runtime/tls-files';
 import { LogRateLimiter } from '../system/log-rate-limiter.js';
 import { clearTimer, realSetTimeout } from '../system/timers.js';
 import { tlsReason } from './errors.js';

@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext, SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import type { CertificatePurpose } from '@quorate/api/tls-files';
+import type { CertificatePurpose } from '@quorate/runtime/tls-files';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { WatchedFiles } from '../system/watched-files.js';
 import { matchesHost } from './hosts.js';

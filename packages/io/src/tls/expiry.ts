@@ -1,5 +1,5 @@
 /** Warns about certificates that will expire soon. Checks at startup, after each reload, and once a day. */
-import { EXPIRY_CHECK_MS, type Expiry, nearExpiryOf } from '@quorate/api/tls-files';
+import { EXPIRY_CHECK_MS, type Expiry, nearExpiryOf } from '@quorate/runtime/tls-files';
 import { clearTimer, realSetInterval } from '../system/timers.js';
 import type { TlsCredentials } from './credentials.js';
 

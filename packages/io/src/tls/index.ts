@@ -1,6 +1,6 @@
 /** Certificates and revocation lists. Import this entry point lazily, because loading node:tls slows a start. */
 
-export type { Expiry } from '@quorate/api/tls-files';
+export type { Expiry } from '@quorate/runtime/tls-files';
 export { TlsAcceptor, type TlsAcceptorOptions } from './acceptor.js';
 export { TlsCredentials, type TlsListener } from './credentials.js';
 export { tlsReason } from './errors.js';

@@ -3,7 +3,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { unreadableFileError } from '@quorate/api/common';
+import { unreadableFileError } from '@quorate/common/unreadable';
 import {
   type CertificatePurpose,
   checkKeyPair,
@@ -13,7 +13,7 @@ import {
   trustAnchorOf,
   type Validity,
   validityOf,
-} from '@quorate/api/tls-files';
+} from '@quorate/runtime/tls-files';
 import { opensslCiphers } from '../interfaces/tls-ciphers.js';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { chainTo } from './chain.js';

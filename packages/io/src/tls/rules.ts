@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { lookup, lookupService, reverse } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { rootCertificates, type TLSSocket } from 'node:tls';
-import { allowsPurpose } from '@quorate/api/tls-files';
+import { allowsPurpose } from '@quorate/runtime/tls-files';
 import { chainTo, type PeerCertificates, peerCertificatesOf } from './chain.js';
 import type { TlsCredentials } from './credentials.js';
 import { certificateReason } from './errors.js';

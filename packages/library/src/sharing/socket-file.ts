@@ -9,10 +9,10 @@
  */
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
-import { invalid } from '@quorate/api/common';
 import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
 import { unusableDirectoryError } from '@quorate/member/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
+import { invalid } from '@quorate/store/common';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;
 

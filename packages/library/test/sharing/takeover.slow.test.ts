@@ -6,10 +6,10 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
-import { RequestIdIssuer } from '@quorate/api/internal';
 import { listLockFiles, lockDirectory } from '@quorate/io/node';
 import { restore } from '@quorate/member';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
+import { RequestIdIssuer } from '@quorate/store/internal';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
 

@@ -1,4 +1,4 @@
-/** Implements the Backend of @quorate/api on top of a member's door. */
+/** Implements the Backend of @quorate/store on top of a member's door. */
 
 import { hostname } from 'node:os';
 import {
@@ -22,8 +22,6 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { invalid, tagAsDeduplicated } from '@quorate/api/common';
-import type { PlainPutOptions } from '@quorate/api/internal';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 import { type Result, resultsMaxOf } from '@quorate/replica';
@@ -42,12 +40,14 @@ import {
   withExclusionPrefixes,
 } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
+import { invalid, tagAsDeduplicated } from '@quorate/store/common';
+import type { PlainPutOptions } from '@quorate/store/internal';
 import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits } from '../member/interface/api.js';
 import { callError, toError } from '../member/interface/member-errors.js';
 import { expectResponse, storeError, toKey } from '../member/key-value.js';
-import { uncheckedStoreOf } from '../member/privileged-door.js';
-import type { ServedDoor } from '../member/user-door.js';
+import { uncheckedStoreOf } from '../member/privileged-executor.js';
+import type { ServedDoor } from '../member/user-executor.js';
 import type { CallRetrier } from './call-retrier.js';
 import { hasCreated, withoutPrevious } from './created.js';
 import { EventLoopYielder } from './event-loop-yielder.js';

@@ -10,7 +10,7 @@ import {
   type DeduplicatedWrite,
   RequestIdIssuer,
 } from '@quorate/api';
-import { backoffMs } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
 import { nodePlatform } from '@quorate/io/node';
 import {
   type Failure,
@@ -23,8 +23,8 @@ import {
 import { type Command, encodeCommand, type Response, withRequestId } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
 import { storeError } from '../member/key-value.js';
-import { uncheckedStoreOf } from '../member/privileged-door.js';
-import type { ServedDoor } from '../member/user-door.js';
+import { uncheckedStoreOf } from '../member/privileged-executor.js';
+import type { ServedDoor } from '../member/user-executor.js';
 
 /** Milliseconds before the second retry. The pause doubles. */
 const PAUSE_MS = 10;

@@ -5,7 +5,7 @@
 
 import { failure, type Result, success } from '@quorate/replica';
 import { type PutOperation, rangeOf, type StateMachine } from '@quorate/state-machine';
-import { type ServedDoor, UserDoor } from '../member/user-door.js';
+import { type ServedDoor, UserDoor } from '../member/user-executor.js';
 
 const REVISION_UNAVAILABLE = failure(
   'outcome-unknown',

@@ -3,9 +3,9 @@
  * a `kv` for that user.
  */
 import { Kv, Leases, systemClock, Writes } from '@quorate/api';
-import { instrumentBackend } from '@quorate/api/internal';
+import { instrumentBackend } from '@quorate/store/internal';
 import type { MemberDoor, ServedKv } from '../member/interface/api.js';
-import { servedDoor } from '../member/privileged-door.js';
+import { servedDoor } from '../member/privileged-executor.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 
 type KvOptions = Pick<MemberBackendOptions, 'limits' | 'repeated' | 'haltError'>;

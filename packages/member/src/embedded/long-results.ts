@@ -14,7 +14,7 @@ import {
 import { toError } from '../member/interface/member-errors.js';
 import { storeError } from '../member/key-value.js';
 import { slicedWork } from '../member/sliced-work.js';
-import type { ServedStore } from '../member/user-door.js';
+import type { ServedStore } from '../member/user-executor.js';
 import { keyValueOf, resultOf } from './requests.js';
 
 /** Runs before a slice is copied. It may throw to end the read. */

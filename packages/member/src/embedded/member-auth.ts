@@ -3,17 +3,17 @@
 import { randomBytes } from 'node:crypto';
 import type { Kv } from '@quorate/api';
 import { StoreError } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
-import { addCallerStacks, invalid } from '@quorate/api/common';
 import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/state-machine';
 import { grantOf } from '@quorate/state-machine/auth/cluster-permissions';
+import { checks } from '@quorate/store/arguments';
+import { addCallerStacks, invalid } from '@quorate/store/common';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { type BareMember } from '../member/interface/api.js';
 import { promiseCallback } from '../member/interface/member-errors.js';
 import { boundsOf, expectResponse, toKey } from '../member/key-value.js';
-import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
-import { UserDoor } from '../member/user-door.js';
+import { privilegedDoor, servedDoor } from '../member/privileged-executor.js';
+import { UserDoor } from '../member/user-executor.js';
 import type { CallRetrier } from './call-retrier.js';
 import { kvThrough } from './kv-through.js';
 

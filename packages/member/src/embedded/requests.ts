@@ -5,7 +5,6 @@
  */
 
 import type { KeyValue, OperationResult } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
 import { nodePlatform } from '@quorate/io/node';
 import type {
   Compare as CompareMessage,
@@ -31,6 +30,7 @@ import {
   type KeyValue as StoredKeyValue,
   type TxnOperation,
 } from '@quorate/state-machine';
+import { checks } from '@quorate/store/arguments';
 import { type LeaseIdGenerator, updateOf } from './put-updates.js';
 
 const EMPTY_BYTES = new Uint8Array(0);

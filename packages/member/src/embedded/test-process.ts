@@ -20,7 +20,7 @@ import {
 } from '@quorate/api';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { Member } from '../member/interface/api.js';
-import { privilegedDoor } from '../member/privileged-door.js';
+import { privilegedDoor } from '../member/privileged-executor.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {

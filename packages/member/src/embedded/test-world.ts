@@ -2,7 +2,7 @@
  * The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random
  * numbers.
  */
-import { checks } from '@quorate/api/arguments';
+import { checks } from '@quorate/store/arguments';
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
 import { TestQuota } from '../member/test-quota.js';
@@ -45,9 +45,9 @@ export function testWorld(options: TestStoreOptions = {}): TestWorld {
   const { seed = 1, startDate, awaitHandlers, quotaBytes, ...network } = options;
   const hasQuota = quotaBytes !== undefined;
 
-  // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from
-  // advancing until the import has finished.
-  const loaded = import('@quorate/api/cron');
+  // Scheduled jobs load '@quorate/recipes/cron/cron' with a dynamic import. Start that import now, and keep the test
+  // clock from advancing until the import has finished.
+  const loaded = import('@quorate/recipes/cron/cron');
 
   const handlers = new Map<Promise<unknown>, TestProcess>();
   const hasHandler = (): boolean => [...handlers.values()].some(({ isRunning }) => isRunning);

@@ -3,8 +3,8 @@
  * the missed events from the store's history.
  */
 import { type KeyRange, onAbort, StoreError, type WatchBatch, type WatchEvent, type WatchSettings } from '@quorate/api';
-import { invalid } from '@quorate/api/common';
 import { ConvertedEvents, EVERY_KEY_FROM, type Watcher } from '@quorate/state-machine';
+import { invalid } from '@quorate/store/common';
 import { type MemberDoor } from '../member/interface/api.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 

@@ -2,7 +2,7 @@
 
 import type { Trace, Tracer } from '@quorate/io';
 import { systemClock } from '@quorate/io/node';
-import { deferredErrorHandler } from './door.js';
+import { deferredErrorHandler } from './executor.js';
 import { warningTrace } from './warning-trace.js';
 
 /**

@@ -1,10 +1,10 @@
 /** Converts the application's keys to the store's, and the store's refusals to errors. */
 import type { Bytes, RangeOptions } from '@quorate/api';
 import { StoreError } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
 import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { UPDATE_REFUSALS } from '@quorate/proto/updates';
 import type { ErrorResponse, Key, Response, StoreErrorCode } from '@quorate/state-machine';
+import { checks } from '@quorate/store/arguments';
 import type { MemberErrorCode } from './interface/api.js';
 
 /** Returns the response if it has the expected kind. Throws a StoreError if the store refused the command. */

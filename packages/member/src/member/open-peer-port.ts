@@ -3,9 +3,9 @@
  * reads and writes every key, whatever users the cluster has.
  */
 
-import { invalid } from '@quorate/api/common';
 import { isLoopback } from '@quorate/common/loopback';
 import { peerPortProblem } from '@quorate/common/start-rules';
+import { invalid } from '@quorate/store/common';
 import type { OpenOptions } from './arguments/options.js';
 
 /** Returns the addresses at which a process can connect without a token or a certificate. */

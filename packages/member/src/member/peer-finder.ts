@@ -5,7 +5,7 @@
  * reach the other. So a member without a leader asks every reachable member, and the `locate` callback, for the current
  * addresses.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { PeerAddress, Tracer } from '@quorate/io';
 import { clearTimer, nodePlatform, realSetTimeout } from '@quorate/io/node';
 import { type Driver, decodePeerView } from '@quorate/replica';

@@ -1,8 +1,8 @@
 /** The connections between members: plain or over TLS, with or without a join token. */
 
-import { invalid } from '@quorate/api/common';
 import type { Tracer } from '@quorate/io';
 import type { TlsCredentials } from '@quorate/io/tls';
+import { invalid } from '@quorate/store/common';
 import { JoinToken, PeerSchemes, plainTransport, type Transport } from '@quorate/transport/tcp';
 import type { MemberSettings } from './arguments/options.js';
 

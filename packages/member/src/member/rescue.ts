@@ -17,12 +17,12 @@ import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';
 import type { ReplicatedState } from '@quorate/replica';
 import type { ClusterAndMemberIds } from '@quorate/wal';
-import { backupOf } from './door.js';
+import { backupOf } from './executor.js';
 import { rescuedFileName } from './start/rescued-files.js';
 
 export interface RescuedMember extends ClusterAndMemberIds {

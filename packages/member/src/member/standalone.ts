@@ -1,7 +1,6 @@
 /** The store alone, without Raft, log or network, for debugging. All data is lost when it closes. */
 
 import { StoreError } from '@quorate/api';
-import { checks } from '@quorate/api/arguments';
 import { noTrace } from '@quorate/io';
 import { nextIteration, nodePlatform, systemClock } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
@@ -30,9 +29,10 @@ import {
   WatchHub,
 } from '@quorate/state-machine';
 import { withPeriodKeys } from '@quorate/state-machine/write/limit-periods';
+import { checks } from '@quorate/store/arguments';
 import { VERSIONS } from '@quorate/transport/wire';
 import { ValidatingMember } from './arguments/member.js';
-import { backupOf, deferredErrorHandler } from './door.js';
+import { backupOf, deferredErrorHandler } from './executor.js';
 import {
   type BareMember,
   type Cluster,
@@ -44,7 +44,7 @@ import type { MemberMetrics } from './interface/metrics.js';
 import { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import type { TestQuota } from './test-quota.js';
-import type { ServedDoor } from './user-door.js';
+import type { ServedDoor } from './user-executor.js';
 
 export interface StandaloneOptions {
   readonly name?: string | undefined;

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { sleep } from '@quorate/io/node';
 import type { Replica } from '@quorate/replica';
 import { PROVISIONAL_KEY_BYTES, SYSTEM } from '@quorate/state-machine';
-import type { ReplicaDoor } from './door.js';
+import type { ReplicaDoor } from './executor.js';
 
 const KEY_BYTES = 32;
 

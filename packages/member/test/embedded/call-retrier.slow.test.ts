@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { op, RequestIdIssuer } from '@quorate/api';
-import { withFallback } from '@quorate/api/common';
 import { outcomeUnknown } from '@quorate/replica';
+import { withFallback } from '@quorate/store/common';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { VERSIONS } from '@quorate/transport/wire';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
-import { type LongWaiter, UserDoor } from '../../src/member/user-door.js';
+import { type LongWaiter, UserDoor } from '../../src/member/user-executor.js';
 
 /** Opens a cluster of two members. `start` opens one of them again. */
 async function pair(t: TestContext) {

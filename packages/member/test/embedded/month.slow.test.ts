@@ -6,8 +6,8 @@ import { type Clock, STORE_CLOSED, Store } from '@quorate/api';
 import { type Settings, VirtualCluster, type VirtualMember } from '@quorate/replica/virtual-cluster';
 import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
-import { ReplicaDoor } from '../../src/member/door.js';
-import { privilegedDoor } from '../../src/member/privileged-door.js';
+import { ReplicaDoor } from '../../src/member/executor.js';
+import { privilegedDoor } from '../../src/member/privileged-executor.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -118,7 +118,7 @@ class Program {
 }
 
 // The schedule imports this module when it first runs, which would take real time.
-await import('@quorate/api/cron');
+await import('@quorate/recipes/cron/cron');
 
 test('storage use stays bounded for an application that is killed or closed every night', async () => {
   // Ticks of 20 ms would number 130 million.

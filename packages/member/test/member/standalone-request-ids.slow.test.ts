@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { put } from '@quorate/testkit/common/store';
 import { openStandalone } from '../../src/embedded/member-store.js';
-import { privilegedDoor } from '../../src/member/privileged-door.js';
+import { privilegedDoor } from '../../src/member/privileged-executor.js';
 
 test('a standalone store applies a retried write only once', async (t) => {
   const store = openStandalone();

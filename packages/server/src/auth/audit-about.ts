@@ -8,9 +8,9 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { truncateText } from '@quorate/api/common';
 import type { TxnRequest, TxnResponse } from '@quorate/proto';
 import { txnKeyRanges } from '@quorate/proto/txn-parts';
+import { truncateText } from '@quorate/store/common';
 
 /** Request fields that are safe to log. */
 const LOGGABLE_FIELDS: ReadonlySet<string> = new Set([

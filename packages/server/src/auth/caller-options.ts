@@ -1,7 +1,7 @@
 /** Parses QUORATE_AUTH_TOKEN, which uses the syntax of etcd's --auth-token, and loads the key files that it names. */
 
 import { readFile } from 'node:fs/promises';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { parseDurationMs } from '../config/duration.js';
 import type { CallerOptions } from './callers.js';

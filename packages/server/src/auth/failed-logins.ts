@@ -9,7 +9,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { backoffMs } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
 
 /** Backoff starts after this many failed logins by one user from one address. */
 const USER_FAILURES_ALLOWED = 5;

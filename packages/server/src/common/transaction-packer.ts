@@ -1,5 +1,5 @@
 /** Divides the writes of an import, a migration or a restore into transactions. */
-import { type CopiedKey, groupPrefixOf, sequenceOf } from '@quorate/api/internal';
+import { type CopiedKey, groupPrefixOf, sequenceOf } from '@quorate/queue/internal';
 
 export interface PackerOptions<Write> {
   readonly writesMax: number;

@@ -1,5 +1,5 @@
 /** Lists the settings' environment variables, and tells them from unknown ones. */
-import { nearest } from '@quorate/api/common';
+import { nearest } from '@quorate/store/common';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
 
 /** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */

@@ -2,9 +2,9 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { messageOf } from '@quorate/api/common';
-import { inProcessServers } from '@quorate/api/in-process';
+import { messageOf } from '@quorate/common/message-of';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
+import { inProcessServers } from '@quorate/runtime/in-process';
 import { asciiHost } from '@quorate/transport/tcp';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import onDemand from '../common/on-demand.cjs';

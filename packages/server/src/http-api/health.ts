@@ -9,7 +9,7 @@
  *
  * A member that is still starting is alive but not ready.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { Member, ReadOptions } from '@quorate/member';
 import type { DiskHang } from '@quorate/member/serving';
 import { text, textError } from '../http/responses.js';

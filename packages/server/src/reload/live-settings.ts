@@ -2,7 +2,7 @@
  * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one
  * wrong value leaves every setting as it is.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { Logger } from 'pino';
 import type { ConfigResult } from '../config/parse.js';
 import {

@@ -3,7 +3,6 @@
  * members.
  */
 import path from 'node:path';
-import { trustAnchorOf } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/io';
 import {
   authoritiesOf,
@@ -15,6 +14,7 @@ import {
   verifyServer,
   watchExpiry,
 } from '@quorate/io/tls';
+import { trustAnchorOf } from '@quorate/runtime/tls-files';
 import type { HttpTlsOptions, ListenerOptions } from '../http/server.js';
 import { type CallSecurity, secureCalls } from './call-security.js';
 import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';

@@ -2,10 +2,10 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { KeptStore, Store } from '@quorate/api';
-import { checks, isObject, type OptionChecks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
-import { KEPT_STORE } from '@quorate/api/internal';
 import type { Member } from '@quorate/member';
+import { checks, isObject, type OptionChecks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
+import { KEPT_STORE } from '@quorate/store/internal';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { hostList } from '../config/kinds.js';
 import { FRAME_ANCESTOR, NAME_COLORS } from '../config/ui-settings.js';

@@ -1,7 +1,8 @@
 /** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeTextFile, editDistance, nearest } from '@quorate/api/common';
+import { decodeTextFile } from '@quorate/common/text-encoding';
+import { editDistance, nearest } from '@quorate/store/common';
 import { VERSIONS } from '@quorate/transport/wire';
 import * as fc from 'fast-check';
 import { backupOptions } from '../../src/config/backup-settings.js';

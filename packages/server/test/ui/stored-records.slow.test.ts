@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storedTimesAfter } from '@quorate/api/cron';
+import { storedTimesAfter } from '@quorate/recipes/cron/cron';
 import { StateMachine } from '@quorate/state-machine';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 

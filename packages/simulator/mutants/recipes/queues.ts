@@ -1,12 +1,8 @@
 /** Mutants of the queue: at least one for each rule in src/recipes/queue/ledger.ts and fairness.ts. */
-import { type Edit, inApi, type Mutant } from '../mutant.js';
+import { inQueue, type Mutant } from '../mutant.js';
 
 const safety = { bug: 'own', kind: 'safety', recipe: 'queue' } as const;
 const liveness = { ...safety, kind: 'liveness' } as const;
-
-function inQueue(path: string, find: string, replace: string): Edit {
-  return inApi(`recipes/queue/${path}`, find, replace);
-}
 
 export const queues: readonly Mutant[] = [
   {
@@ -15,7 +11,7 @@ export const queues: readonly Mutant[] = [
     planted: 'queue: a job whose handler has put it off is deleted',
     edits: [
       inQueue(
-        'attempt',
+        'work/attempt',
         'claims.releasing.release(this.claim, error.postponeMs, messageWithCauses(error))',
         'this.#finish({ claim: this.claim, job: this.#job })',
       ),
@@ -31,14 +27,14 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'unknown-claim-is-kept',
     planted: 'queue: a worker never runs a job whose claim has lost its response',
-    edits: [inQueue('worker', 'this.#orphanedClaims.add(id);', ';')],
+    edits: [inQueue('work/worker', 'this.#orphanedClaims.add(id);', ';')],
   },
   {
     ...safety,
     name: 'claim-trusts-the-offer',
     planted: 'queue: a claim does not check that the job is as it was offered',
     edits: [
-      inQueue('claim-operations', 'op.txn(conditions, operations)', 'op.txn(conditions.slice(0, 1), operations)'),
+      inQueue('work/claim-operations', 'op.txn(conditions, operations)', 'op.txn(conditions.slice(0, 1), operations)'),
     ],
   },
   {
@@ -46,8 +42,8 @@ export const queues: readonly Mutant[] = [
     name: 'completion-without-claim',
     planted: 'queue: a completion commits whatever has become of its claim',
     edits: [
-      inQueue('finishing', 'this.#writer.excused.has(claim)', 'true'),
-      inQueue('finishing', '[this.#operations.isHeld(claim)] :', '[] :'),
+      inQueue('work/finishing', 'this.#writer.excused.has(claim)', 'true'),
+      inQueue('work/finishing', '[this.#operations.isHeld(claim)] :', '[] :'),
     ],
   },
   {
@@ -66,7 +62,7 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'permit-is-taken-twice',
     planted: 'queue: a claim does not check that its permit of the rate limit is free',
-    edits: [inQueue('claim-operations', 'conditions.push(when.absent(permitKey))', '')],
+    edits: [inQueue('work/claim-operations', 'conditions.push(when.absent(permitKey))', '')],
   },
   {
     ...safety,
@@ -74,7 +70,7 @@ export const queues: readonly Mutant[] = [
     planted: 'queue: a handler that throws the abort of a stop has failed',
     edits: [
       inQueue(
-        'attempt-rules',
+        'work/attempt-rules',
         "'threw, perhaps for the abort': { none: 'failed', stop: 'excused-if-retryable'",
         "'threw, perhaps for the abort': { none: 'failed', stop: 'failed'",
       ),
@@ -84,7 +80,7 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'deploy-is-a-crash',
     planted: 'queue: a handler that outlasts close() counts as crashed',
-    edits: [inQueue('attempt', "this.#isExcused('outlasts close()')", 'false')],
+    edits: [inQueue('work/attempt', "this.#isExcused('outlasts close()')", 'false')],
   },
   {
     ...liveness,

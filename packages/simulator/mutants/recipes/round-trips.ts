@@ -1,5 +1,5 @@
 /** Mutants of the reads without a quorum, and of the route to the leader. */
-import { inApi, type Mutant } from '../mutant.js';
+import { inStore, type Mutant } from '../mutant.js';
 
 const IN_ROUTES = {
   test: 'packages/simulator/dist/test/routes.slow.test.js',
@@ -13,8 +13,8 @@ export const roundTrips: readonly Mutant[] = [
     planted: 'transact(): a deposed or cut-off member serves the first read from its own state',
     kind: 'safety',
     edits: [
-      inApi(
-        'store/revision-reads',
+      inStore(
+        'kv/revision-reads',
         'send(this.revision, this.#isSerializable)',
         'send(this.revision, this.revision === 0)',
       ),
@@ -26,7 +26,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'later-read-at-own-revision',
     planted: 'transact(): a later read takes the newest revision of its member',
     kind: 'safety',
-    edits: [inApi('store/revision-reads', 'send(this.revision, true)', 'send(0, true)')],
+    edits: [inStore('kv/revision-reads', 'send(this.revision, true)', 'send(0, true)')],
     recipe: 'transact',
   },
   {
@@ -34,7 +34,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'later-read-fails-behind',
     planted: 'transact(): a later read fails at a member that lags',
     kind: 'liveness',
-    edits: [inApi('store/revision-reads', '.catch(ignoreLagError)', '')],
+    edits: [inStore('kv/revision-reads', '.catch(ignoreLagError)', '')],
     recipe: 'transact',
   },
   {
@@ -42,7 +42,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'route-overtakes',
     planted: 'client: a write takes another link while earlier writes are in flight',
     kind: 'safety',
-    edits: [inApi('store/leader-route', 'this.#inFlight > 0 && link !== this.#activeLink', 'false')],
+    edits: [inStore('retries/leader-route', 'this.#inFlight > 0 && link !== this.#activeLink', 'false')],
     ...IN_ROUTES,
   },
   {
@@ -51,7 +51,11 @@ export const roundTrips: readonly Mutant[] = [
     planted: 'client: a write that the client watches goes past its lagging home',
     kind: 'safety',
     edits: [
-      inApi('store/leader-route', 'const link = this.#linkFor(needsPreferred);', 'const link = this.#linkFor(false);'),
+      inStore(
+        'retries/leader-route',
+        'const link = this.#linkFor(needsPreferred);',
+        'const link = this.#linkFor(false);',
+      ),
     ],
     ...IN_ROUTES,
   },
@@ -61,7 +65,11 @@ export const roundTrips: readonly Mutant[] = [
     planted: 'client: writes stay with a deposed leader',
     kind: 'liveness',
     edits: [
-      inApi('store/leader-route', 'if (term <= this.#term)', 'if (term <= this.#term || this.#leader !== undefined)'),
+      inStore(
+        'retries/leader-route',
+        'if (term <= this.#term)',
+        'if (term <= this.#term || this.#leader !== undefined)',
+      ),
     ],
     ...IN_ROUTES,
   },
@@ -70,7 +78,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'route-waits-at-cut-off',
     planted: 'client: writes wait at a leader that is cut off from its peers',
     kind: 'liveness',
-    edits: [inApi('store/leader-route', 'deps.abandon(link);', '')],
+    edits: [inStore('retries/leader-route', 'deps.abandon(link);', '')],
     ...IN_ROUTES,
   },
 ];

@@ -1,13 +1,13 @@
 /** Mutants that break client sessions, by which a client recovers from a lost response. */
-import { type Edit, inApi, inStateMachine, type Mutant } from '../mutant.js';
+import { type Edit, inStateMachine, inStore, type Mutant } from '../mutant.js';
 
 function mutant(name: string, planted: string, ...edits: readonly Edit[]): Mutant {
   return { bug: 'own', kind: 'safety', name, planted, edits };
 }
 
 const inSessions = (find: string, replace: string): Edit => inStateMachine('write/sessions', find, replace);
-const inNumbering = (find: string, replace: string): Edit => inApi('store/request-ids', find, replace);
-const inRetries = (find: string, replace: string): Edit => inApi('store/retries', find, replace);
+const inNumbering = (find: string, replace: string): Edit => inStore('retries/request-ids', find, replace);
+const inRetries = (find: string, replace: string): Edit => inStore('retries/retries', find, replace);
 
 export const sessions: readonly Mutant[] = [
   mutant(

@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { pluralize } from '@quorate/common/plural';
 import { backupScenarioOf, runBackups } from '../backups/run.js';
 import { type JudgedHistory, judgeHistory, readHistory } from '../checks/history-file.js';

@@ -5,7 +5,7 @@
  *
  * The seed, the scenario and the user's functions fully determine the run.
  */
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { require, Violation } from '../checks/violation.js';
 import { failureOf, type RunResult } from '../swarm/run.js';
 import { SeededRandom } from '../world/random.js';

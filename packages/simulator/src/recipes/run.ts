@@ -128,7 +128,7 @@ export async function runWorkload(
   faultTiming?: FaultTiming,
 ): Promise<RunResult> {
   // Preload the module that schedules and repeats import lazily. An import during the run would take real time.
-  await import('@quorate/api/cron');
+  await import('@quorate/recipes/cron/cron');
   return await runWithAsyncWorkload(
     options,
     scenario,

@@ -8,7 +8,7 @@
  * was acknowledged before the call, although later reads may reach a member that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
-import { allowAnyPut } from '@quorate/api/internal';
+import { allowAnyPut } from '@quorate/recipes/internal';
 import type { StateMachine } from '@quorate/state-machine';
 import { require } from '../checks/violation.js';
 import { entriesOf } from './check-helpers.js';

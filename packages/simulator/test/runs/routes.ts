@@ -7,8 +7,9 @@
  *   route deposed   a write goes to a leader after a response has shown a later term
  *   route stalled   a write still waits at a member that the home has long ceased to name as its leader
  */
-import { type FoundLeader, LeaderRoute } from '@quorate/api/internal';
+
 import { encodeCommand, putOf } from '@quorate/state-machine';
+import { type FoundLeader, LeaderRoute } from '@quorate/store/internal';
 import { Violation } from '../../src/checks/violation.js';
 import { ProcessClock } from '../../src/recipes/process-clock.js';
 import { recipeScenarioOf, runWithAsyncWorkload } from '../../src/recipes/run.js';

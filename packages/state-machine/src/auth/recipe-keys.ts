@@ -6,7 +6,7 @@
  *     quorate/limits/KEY          belongs to KEY
  *     quorate/schedules/KEY       belongs to KEY
  *     quorate/queues/KEY          belongs to KEY, from cluster version 5 on
- *     quorate/once/RANGES#ID      belongs to all RANGES together; once-markers.ts in @quorate/api describes the name
+ *     quorate/once/RANGES#ID      belongs to all RANGES together; once-markers.ts in @quorate/store describes the name
  */
 import { ONCE_MARKER_PREFIX } from '../keyspace/marker-usage.js';
 import { LIMITS_PREFIX } from '../keyspace/rate-limit-slots.js';

@@ -105,11 +105,11 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
     member.cluster.status().members.some((one) => one.id === id && endpoints.includes(one.clientAddress));
   const caller = new Caller({ surface, random, about, journal, mustStay });
   caller.adopt('member.BareMember', member);
-  caller.adopt('api.Kv', member.kv);
+  caller.adopt('store.Kv', member.kv);
   const { client, kv, leases } = new ClientStore(new Client({ endpoints: [...endpoints] }));
   caller.adopt('client.Client', client);
-  caller.adopt('api.Kv', kv);
-  caller.adopt('api.Leases', leases);
+  caller.adopt('store.Kv', kv);
+  caller.adopt('store.Leases', leases);
   const socketFile = `${home}.socket`;
   rmSync(socketFile, { force: true });
   const server = createServer((socket) => {

@@ -38,7 +38,7 @@ export interface Field {
 }
 
 export interface ObjectShape {
-  /** Type name, qualified by its package, such as `api.Kv`. */
+  /** Type name, qualified by its package, such as `store.Kv`. */
   readonly name: string;
   readonly fields: readonly Field[];
   /** Value type of the index signature, if there is one. */

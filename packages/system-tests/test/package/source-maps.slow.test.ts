@@ -16,7 +16,7 @@ const mapped = readdirSync(PROGRAMS)
 
 test('source maps of programs and libraries resolve to the TypeScript source line', () => {
   const text = 'was lost while its callback was running';
-  const source = 'packages/api/src/recipes/lock.ts';
+  const source = 'packages/recipes/src/locks/lock.ts';
   const lineIn = (code: string): number => code.split('\n').findIndex((line) => line.includes(text));
   const bundles = mapped.filter((file) => read(file, PROGRAMS).includes(text));
   assert.equal(bundles.length, 2);

@@ -1,7 +1,7 @@
 /** Changes the requests that a store's workers send to a member's dispatcher. */
 import type { Backend, Store } from '@quorate/api';
-import type { DispatchWorker } from '@quorate/api/internal';
 import type { DispatchRequest, MessageInit } from '@quorate/proto';
+import type { DispatchWorker } from '@quorate/store/internal';
 
 /** Sets these fields in each request of the store's later workers. Returns false if no member dispatches for them. */
 function overrideRequests(store: Store, fields: MessageInit<DispatchRequest>): boolean {

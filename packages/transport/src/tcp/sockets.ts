@@ -1,9 +1,9 @@
 /** Creates the plain TCP sockets between members. See tcp/tls-sockets.ts for the TLS equivalent. */
 
 import { connect, createServer, isIP, type LookupFunction, type Server, type Socket } from 'node:net';
-import { sharedLookup } from '@quorate/api/lookups';
-import type { Validity } from '@quorate/api/tls-files';
 import { inMicrotask } from '@quorate/io/node';
+import { sharedLookup } from '@quorate/runtime/lookups';
+import type { Validity } from '@quorate/runtime/tls-files';
 import type { JoinToken } from './join-token.js';
 import { type BoundServers, listenAtHost } from './listen.js';
 import type { PeerSchemes } from './peer-schemes.js';

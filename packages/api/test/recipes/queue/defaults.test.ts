@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
-import { hashOf } from '../../../src/recipes/queue/order-keys.js';
+import { hashOf } from '@quorate/queue/common/order-keys';
+import { Backlog } from '@quorate/queue/dispatch/backlog';
 import { PAGE_JOBS } from './short-pages.js';
 
 test('a long queue keeps the order of addMany() within each priority, also across workers', async (t) => {

@@ -1,8 +1,8 @@
 /** Processes of a test store whose workers share a dispatcher, as the clients of one member do. */
 import { Store } from '@quorate/api';
 import type { TestStore } from '@quorate/member/test-store';
-import { dispatchLocally } from '../../../src/recipes/queue/dispatch/dispatcher.js';
-import type { Backend, DispatchWorker } from '../../../src/store/backend.js';
+import { dispatchLocally } from '@quorate/queue/dispatch/dispatcher';
+import type { Backend, DispatchWorker } from '@quorate/store/backend/backend';
 
 export function wait(store: Store, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));

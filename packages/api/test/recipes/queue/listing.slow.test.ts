@@ -4,8 +4,8 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { type JobState, type NewJob, Store } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { QueueKeys } from '../../../src/recipes/queue/keys.js';
-import { frontOf, idsOf } from '../../../src/recipes/queue/listing.js';
+import { QueueKeys } from '@quorate/queue/common/keys';
+import { frontOf, idsOf } from '@quorate/queue/inspect/listing';
 import { fillQueue, meter } from './random-queues.js';
 
 const KEYS = new QueueKeys('q');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, op, Store } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
+import { Backlog } from '@quorate/queue/dispatch/backlog';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';
 
 shortenPages();

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
+import { QueueKeys } from '@quorate/queue/common/keys';
+import { QueueReader } from '@quorate/queue/common/reader';
 import { QUORATE_ETCD } from '@quorate/testkit';
-import { QueueKeys } from '../../../src/recipes/queue/keys.js';
-import { QueueReader } from '../../../src/recipes/queue/reader.js';
 import { addUser, openClients, STORES } from '../../stores.js';
 
 const delayMs = 3_600_000;

@@ -1,6 +1,6 @@
 /** Lets a test meet a long queue with few jobs. */
 import { after, before } from 'node:test';
-import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
+import { Backlog } from '@quorate/queue/dispatch/backlog';
 
 export const PAGE_JOBS = 8;
 

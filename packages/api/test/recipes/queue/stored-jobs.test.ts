@@ -1,7 +1,7 @@
 /** Tests the reading of a stored job. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { textOfJob, unparsedJobIn } from '../../../src/recipes/queue/keys.js';
+import { textOfJob, unparsedJobIn } from '@quorate/queue/common/keys';
 
 test("a job's value is found after any mix of quotes, backslashes and brackets in strings", () => {
   const pieces = ['', '"', '\\', '\\\\', '},', '"value":'];

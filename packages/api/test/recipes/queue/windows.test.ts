@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { JobState } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
-import { QueueKeys } from '../../../src/recipes/queue/keys.js';
-import { windowOf } from '../../../src/recipes/queue/windows.js';
+import { QueueKeys } from '@quorate/queue/common/keys';
+import { windowOf } from '@quorate/queue/inspect/windows';
 
 test('listing jobs by state returns each job exactly once for any page size', async () => {
   const store = testStore();

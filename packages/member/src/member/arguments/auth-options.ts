@@ -1,10 +1,10 @@
 /** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
 
 import type { Bytes } from '@quorate/api';
-import { type Check, checks, isObject } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
 import type { PermissionType } from '@quorate/state-machine';
 import { clusterPermissionOf } from '@quorate/state-machine/auth/cluster-permissions';
+import { type Check, checks, isObject } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 
 /** One key, or a range of them. */
 export type AuthKeys =

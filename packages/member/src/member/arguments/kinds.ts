@@ -1,7 +1,8 @@
 /** The kinds of value that several of a member's options share. */
-import { type Check, checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
+
 import { MEMBER_LIST_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/replica';
+import { type Check, checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 
 export const memberName: Check<string> = checks.kind(

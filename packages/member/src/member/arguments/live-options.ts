@@ -1,7 +1,8 @@
 /** The options of open() that can change while a member runs. */
-import type { FieldChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
+
 import type { StoreLimits } from '@quorate/replica';
+import type { FieldChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
 import { historyBytesWithin, machineMemory, quotaOptions, userLeasesWithin } from './memory-quota.js';
 
 /** The options of `configure()`. Each means the same as in open(). */

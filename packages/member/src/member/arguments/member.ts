@@ -1,6 +1,6 @@
 /** The Member wrapper returned to applications, which validates their arguments. */
 
-import { checks } from '@quorate/api/arguments';
+import { checks } from '@quorate/store/arguments';
 import type { BareMember, Cluster, MemberDoor } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { CheckedCluster } from './cluster.js';

@@ -1,9 +1,5 @@
 /** The options of open(): units, defaults and checks. */
 
-import type { Check, FieldChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
-import type { Validity } from '@quorate/api/tls-files';
 import type { BackupOptions } from '@quorate/backup/options';
 import {
   HEARTBEATS_PER_ELECTION_MIN,
@@ -16,6 +12,10 @@ import {
 import type { TlsOptions, Trace } from '@quorate/io';
 import { CIPHER_SUITES } from '@quorate/io';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/replica';
+import type { Validity } from '@quorate/runtime/tls-files';
+import type { Check, FieldChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { parseAddress } from '@quorate/transport/tcp';
 import { ADDRESS_CHARS_MAX, VERSIONS } from '@quorate/transport/wire';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';

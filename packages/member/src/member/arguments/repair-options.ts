@@ -1,6 +1,6 @@
 /** The options of open() for a member's repair, and for the check of its files. */
-import type { FieldChecks } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
+import type { FieldChecks } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
 
 export interface RepairTuning {
   /**

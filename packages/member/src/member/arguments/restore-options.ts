@@ -1,8 +1,8 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 
-import { type Check, checks, isObject } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
 import { MemberList, type RecordedMember } from '@quorate/replica';
+import { type Check, checks, isObject } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { parseAddress } from '@quorate/transport/tcp';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import { randomId } from '../interface/data-directory.js';

@@ -3,10 +3,10 @@
  * See replica/src/boot/listed-start.ts for how they bootstrap the cluster.
  */
 
-import type { Check } from '@quorate/api/arguments';
-import { checks } from '@quorate/api/arguments';
-import { invalid } from '@quorate/api/common';
 import { orderedPeerUrls } from '@quorate/replica';
+import type { Check } from '@quorate/store/arguments';
+import { checks } from '@quorate/store/arguments';
+import { invalid } from '@quorate/store/common';
 import { memberName, requireMembersFit, urls } from './kinds.js';
 import { idsOf, type StaticIds } from './member-ids.js';
 

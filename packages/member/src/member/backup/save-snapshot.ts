@@ -3,9 +3,10 @@
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { StoreError } from '@quorate/api';
-import { invalid, messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nextIteration } from '@quorate/io/node';
+import { invalid } from '@quorate/store/common';
 import { type MemberDoor, type StateSnapshot } from '../interface/api.js';
 import { isMemberError } from '../interface/member-errors.js';
 import type { SnapshotSummary } from '../start/restore.js';

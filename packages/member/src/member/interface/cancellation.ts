@@ -2,7 +2,7 @@
 
 import type { Outcome } from '@quorate/api';
 import { StoreError } from '@quorate/api';
-import { onAbort } from '@quorate/api/common';
+import { onAbort } from '@quorate/runtime/on-abort';
 
 /**
  * Runs `work`, but rejects as soon as the signal is aborted, with `outcomeOnAbort` as the error's `outcome`. Aborting

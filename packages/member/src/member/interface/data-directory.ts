@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { StoreError } from '@quorate/api';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import type { DiskDone } from '@quorate/io';
 
 /** Random id of a cluster or a member, from 1 to 2^53 - 1. */

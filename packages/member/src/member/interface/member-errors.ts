@@ -1,7 +1,7 @@
 /** Turns failures and errors from inside a member into StoreErrors. */
 
 import { type ErrorCode, StoreError } from '@quorate/api';
-import { messageOf } from '@quorate/api/common';
+import { messageOf } from '@quorate/common/message-of';
 import { DiskError } from '@quorate/io';
 import { LostEntriesError } from '@quorate/raft';
 import { EscapedError, type Failure, type HaltReason, type Result, StartRefused } from '@quorate/replica';

@@ -8,12 +8,12 @@ import { StoreError } from '@quorate/api';
 import { CheckedCluster } from '../arguments/cluster.js';
 import { ValidatingMember } from '../arguments/member.js';
 import { memberSettings, type OpenOptions } from '../arguments/options.js';
-import { deferredErrorHandler } from '../door.js';
+import { deferredErrorHandler } from '../executor.js';
 import { type BareMember, type Cluster } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { open } from '../member.js';
-import { servedDoor } from '../privileged-door.js';
-import { ReopeningDoor } from './reopening-door.js';
+import { servedDoor } from '../privileged-executor.js';
+import { ReopeningDoor } from './reopening-executor.js';
 
 /** Like open(), but the result outlasts the member's repairs. */
 export async function openReopeningMember(options: OpenOptions): Promise<BareMember> {

@@ -10,7 +10,7 @@
  */
 
 import { readdir } from 'node:fs';
-import { backoffMs } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
 import { DiskError, type Ownership, type Tracer } from '@quorate/io';
 import { clearTimer, realSetTimeout, systemWallClock } from '@quorate/io/node';
 import { isFormerState, type Replica } from '@quorate/replica';

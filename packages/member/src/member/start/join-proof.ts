@@ -1,6 +1,6 @@
 /** Makes a join request prove `peer.token`, because a join replaces a member of the same name that is down. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { invalid } from '@quorate/api/common';
+import { invalid } from '@quorate/store/common';
 import type { OpenOptions } from '../arguments/options.js';
 import type { JoinRequest } from '../interface/api.js';
 

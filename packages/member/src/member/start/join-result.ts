@@ -3,8 +3,8 @@
  * undefined.
  */
 
-import { checks, isObject } from '@quorate/api/arguments';
 import type { BootstrapList, JoinStepResult } from '@quorate/replica';
+import { checks, isObject } from '@quorate/store/arguments';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
 const NAME = 'the result of join';

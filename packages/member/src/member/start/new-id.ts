@@ -3,7 +3,8 @@
  * this member's certificate or join token, because that is the one way that every member has: many have no join
  * address, and embedded ones have no HTTP.
  */
-import { backoffMs, messageOf } from '@quorate/api/common';
+import { backoffMs } from '@quorate/common/backoff';
+import { messageOf } from '@quorate/common/message-of';
 import type { Tracer } from '@quorate/io';
 import { nodePlatform, sleep, systemClock } from '@quorate/io/node';
 import {

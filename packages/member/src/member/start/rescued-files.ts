@@ -10,8 +10,8 @@
 import { createReadStream } from 'node:fs';
 import { readdir, realpath } from 'node:fs/promises';
 import path from 'node:path';
-import { messageOf } from '@quorate/api/common';
 import type { BackupOptions } from '@quorate/backup/options';
+import { messageOf } from '@quorate/common/message-of';
 import { type OpenOptions, restoresBackup } from '../arguments/options.js';
 import { readBackupState } from './read-state.js';
 import { inspectSnapshot } from './restore.js';

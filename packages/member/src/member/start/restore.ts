@@ -6,9 +6,9 @@ import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { StoreError } from '@quorate/api';
-import { messageOf } from '@quorate/api/common';
 import { restoredRevision } from '@quorate/backup/options';
 import { assert } from '@quorate/common/assert';
+import { messageOf } from '@quorate/common/message-of';
 import type { DiskError } from '@quorate/io';
 import {
   type DirectoryLock,

@@ -1,6 +1,7 @@
 /** Implements Quorate's own Queue service. Each stream connects one worker with its queue's dispatcher. */
-import type { SendToDispatcher } from '@quorate/api/internal';
+
 import { type DispatchRequest, type DispatchResponse, GRPC_CODES, SERVICES } from '@quorate/proto';
+import type { SendToDispatcher } from '@quorate/store/internal';
 import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, invalidArgument } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';

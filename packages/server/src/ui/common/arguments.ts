@@ -1,5 +1,5 @@
 /** Checks for the arguments of calls. */
-import { type Check, Checks, isObject } from '@quorate/api/arguments';
+import { type Check, Checks, isObject } from '@quorate/store/arguments';
 import { invalid } from './errors.js';
 
 /** The general checks: text, name, flag, integer(), oneOf(), listOf(), record() and optional(). */

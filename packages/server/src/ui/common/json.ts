@@ -1,4 +1,4 @@
-import { outlineOf } from '@quorate/api/common';
+import { outlineOf } from '@quorate/store/common';
 import { invalid } from './errors.js';
 
 /**

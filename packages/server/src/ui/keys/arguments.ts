@@ -2,9 +2,10 @@
  * Checks for the arguments of the pages Keys and History. They return keys as the store keeps them: one character per
  * byte.
  */
-import type { Check, FieldChecks } from '@quorate/api/arguments';
+
 import type { Key } from '@quorate/state-machine';
 import { type Interval, keyInterval, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import type { Check, FieldChecks } from '@quorate/store/arguments';
 import { bytesArgument, checks, keyArgument } from '../common/arguments.js';
 import { invalid } from '../common/errors.js';
 

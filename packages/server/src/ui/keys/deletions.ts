@@ -8,8 +8,8 @@ import { type PageCallContext, type PageCallTable, read, write } from '../common
 import { conflict } from '../common/errors.js';
 import { from, intervalsOf, KEYS_MAX, key, listOf, revision, SCOPE, shape } from './arguments.js';
 import { browse, WORK_MAX } from './browsing.js';
-import { isSkipped } from './restore-rules.js';
-import { historyBytesOf, historyRoomOf } from './restore-steps.js';
+import { isSkipped } from './put-back-rules.js';
+import { historyBytesOf, historyRoomOf } from './put-back-steps.js';
 import { optionalKey } from './rows.js';
 import { deletionOf, modRevisionEquals, transact } from './writes.js';
 

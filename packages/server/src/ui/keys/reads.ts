@@ -1,10 +1,11 @@
 /** The calls that read keys: folders, their sizes, search, and one key. */
-import type { Check } from '@quorate/api/arguments';
+
 import { NO_LEASE, rangeOf } from '@quorate/state-machine';
 import { countUnderPrefix, listChildren, measureFolders } from '@quorate/state-machine/browse/folders';
 import { search } from '@quorate/state-machine/browse/search';
 import { keyInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
+import type { Check } from '@quorate/store/arguments';
 import type { KeyDetails, KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { jsonBytes, jsonKey } from '../common/bytes.js';

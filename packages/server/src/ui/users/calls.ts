@@ -1,8 +1,9 @@
 /**
  * The calls about users and roles. As in etcd's API, a caller without the root role sees only itself and its own roles.
  */
-import type { Check } from '@quorate/api/arguments';
+
 import { type User as Account, type AuthState, ROOT, type StateMachine } from '@quorate/state-machine';
+import type { Check } from '@quorate/store/arguments';
 import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';

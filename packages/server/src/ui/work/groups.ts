@@ -1,6 +1,6 @@
 /** Finds a queue's largest groups. A group costs a few lookups, however many jobs it has. */
 import type { Store } from '@quorate/api';
-import { isGroup, QueueKeys } from '@quorate/api/internal';
+import { isGroup, QueueKeys } from '@quorate/queue/internal';
 import { BYTES_PER_WORK, SEEK_WORK } from '@quorate/state-machine/browse/view';
 import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import type { JobGroup, LargestGroups } from '@quorate/ui/protocol/work';

@@ -1,6 +1,6 @@
 /** Adds or changes one job. A request that is repeated, or that rests on an old view of the job, changes nothing. */
 import { type Condition, when } from '@quorate/api';
-import { QueueKeys, removeJob } from '@quorate/api/internal';
+import { QueueKeys, removeJob } from '@quorate/queue/internal';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';

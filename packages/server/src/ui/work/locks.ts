@@ -3,7 +3,7 @@
  * holder or waiter has a lock key `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds
  * all lock keys, however many other keys there are.
  */
-import { parseParticipant } from '@quorate/api/internal';
+import { parseParticipant } from '@quorate/recipes/internal';
 import type { Key, KeyValue, LeaseId } from '@quorate/state-machine';
 import {
   type BrowseView,

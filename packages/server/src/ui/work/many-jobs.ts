@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store } from '@quorate/api';
-import { changeJobs, type JobState, type JobWindow, QueueKeys, stateCountsOf, windowOf } from '@quorate/api/internal';
+import { changeJobs, type JobState, type JobWindow, QueueKeys, stateCountsOf, windowOf } from '@quorate/queue/internal';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { boundedStore } from './bounded-store.js';

@@ -1,10 +1,10 @@
 /** Cuts lists of names into pages, and finds the names of the queues and schedules that the caller may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { FieldChecks } from '@quorate/api/arguments';
 import { type Key, rangeOf } from '@quorate/state-machine';
 import { BYTES_PER_WORK } from '@quorate/state-machine/browse/view';
 import { type Interval, keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
+import type { FieldChecks } from '@quorate/store/arguments';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { checks } from '../common/arguments.js';
 import type { PageCallContext } from '../common/call.js';

@@ -1,8 +1,9 @@
 /** Lists the parts of a job, and says what each pending part waits for. */
-import { truncateText } from '@quorate/api/common';
-import { partIn, QueueKeys } from '@quorate/api/internal';
+
+import { partIn, QueueKeys } from '@quorate/queue/internal';
 import type { KeyValue } from '@quorate/state-machine';
 import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
+import { truncateText } from '@quorate/store/common';
 import type { PartRow, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { countUnderPrefix, hasKey, keyOf, mayRead, rowsOf } from './pages.js';

@@ -1,19 +1,11 @@
 /** Finds failed and stuck work for the overview. A healthy queue or schedule costs a few lookups, whatever its size. */
-import { parseRecord } from '@quorate/api/common';
-import {
-  isMissed,
-  keysOf,
-  parseRuns,
-  QUEUES_PREFIX,
-  QueueKeys,
-  queueIn,
-  REPEAT_IDS,
-  SCHEDULES_PREFIX,
-  scheduleNameOf,
-} from '@quorate/api/internal';
+
+import { QUEUES_PREFIX, QueueKeys, queueIn, REPEAT_IDS } from '@quorate/queue/internal';
+import { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from '@quorate/recipes/internal';
 import { BYTES_PER_WORK } from '@quorate/state-machine/browse/view';
 import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
+import { parseRecord } from '@quorate/store/common';
 import type { AffectedNames, WorkProblems } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { countUnderPrefix, keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';

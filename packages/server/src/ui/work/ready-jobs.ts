@@ -1,5 +1,5 @@
 /** Counts the ready jobs of a long queue. counts() only estimates them, which cannot explain why jobs wait. */
-import type { QueueKeys } from '@quorate/api/internal';
+import type { QueueKeys } from '@quorate/queue/internal';
 import type { KeyValue } from '@quorate/state-machine';
 import { prefixInterval } from '@quorate/state-machine/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';

@@ -3,8 +3,8 @@
  * schedulers and holders of locks, so retrying a job or triggering a schedule works too.
  */
 import { linkSignals, onAbort, op, type Store, StoreError, when } from '@quorate/api';
-import { pause } from '@quorate/api/common';
-import { untilAborted } from '@quorate/api/internal';
+import { pause } from '@quorate/store/common';
+import { untilAborted } from '@quorate/store/internal';
 import { CHANGES, FIRST_VALUES } from './sample-keys.js';
 
 const ROOT = 'shop/';

@@ -1,6 +1,6 @@
 /** Reads and changes schedules. */
 import { op, StoreError, when } from '@quorate/api';
-import { keysOf, SCHEDULES_PREFIX, scheduleNameOf } from '@quorate/api/internal';
+import { keysOf, SCHEDULES_PREFIX, scheduleNameOf } from '@quorate/recipes/internal';
 import type { NamesRequest, OnceResponse, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';

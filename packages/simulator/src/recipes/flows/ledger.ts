@@ -8,7 +8,7 @@
  *   job lost    a job that is neither done nor failed leaves its queue only by its removal
  */
 import type { JobPart } from '@quorate/api';
-import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
+import { jobIn, QueueKeys, type StoredJob } from '@quorate/queue/internal';
 import { require } from '../../checks/violation.js';
 
 export const PREFIX = 'flows/';

@@ -3,9 +3,10 @@
  * sometimes pauses or restarts. A killed worker's stream stays open, as it does when a machine loses power.
  */
 import { Store } from '@quorate/api';
-import { onAbort } from '@quorate/api/common';
-import { type DispatchWorker, dispatchLocally } from '@quorate/api/internal';
 import type { TestStore } from '@quorate/member/test-store';
+import { dispatchLocally } from '@quorate/queue/dispatch';
+import { onAbort } from '@quorate/runtime/on-abort';
+import { type DispatchWorker } from '@quorate/store/internal';
 import type { ProgramEnvironment } from '../client-processes.js';
 
 /** Mean milliseconds between two faults of the hosts and streams. */

@@ -4,7 +4,7 @@
  * that the worker has time to retry.
  */
 import { Store, StoreError } from '@quorate/api';
-import { onAbort } from '@quorate/api/common';
+import { onAbort } from '@quorate/runtime/on-abort';
 import type { ProgramEnvironment } from '../client-processes.js';
 
 /** A call that takes more milliseconds than this counts as a disruption. */

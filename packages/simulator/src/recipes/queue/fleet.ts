@@ -7,8 +7,8 @@
  * fault or crash, when a quiet tenant adds its jobs.
  */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
-import { pause } from '@quorate/api/common';
-import { retryUntilAborted } from '@quorate/api/internal';
+import { retryUntilAborted } from '@quorate/recipes/internal';
+import { pause } from '@quorate/store/common';
 import { require } from '../../checks/violation.js';
 import { HolderLimitChecker } from '../check-helpers.js';
 import type { ProgramEnvironment, RecipeWorkload } from '../client-processes.js';

@@ -10,7 +10,7 @@
  *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (disruptions.ts)
  *                   [J7]
  */
-import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
+import { jobIn, QueueKeys, type StoredJob } from '@quorate/queue/internal';
 import type { KeyValue, StateMachine, StoreEvent } from '@quorate/state-machine';
 import { require } from '../../checks/violation.js';
 import { entriesOf } from '../check-helpers.js';

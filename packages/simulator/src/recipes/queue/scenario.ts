@@ -1,5 +1,5 @@
 /** Cluster settings, fault timing and backlog page size for simulations of the queue recipe. */
-import { Backlog } from '@quorate/api/internal';
+import { Backlog } from '@quorate/queue/dispatch';
 import { SeededRandom, type Stream } from '../../world/random.js';
 import type { Scenario } from '../../world/scenario.js';
 import type { FaultTiming } from '../client-processes.js';

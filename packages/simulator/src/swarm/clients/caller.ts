@@ -4,6 +4,11 @@
  * simulates the network and the server: it loses responses, disconnects from unresponsive members, refuses attempts,
  * and gives each failure its gRPC status.
  */
+
+import type { Failure, Result } from '@quorate/replica';
+import { type Command, encodeCommand, type Response, ROOT, type StateMachine } from '@quorate/state-machine';
+import { SINCE } from '@quorate/state-machine/model/features';
+import { comparable } from '@quorate/state-machine/reference/model-format';
 import {
   type CallFailure,
   ETCD_ERRORS,
@@ -11,7 +16,7 @@ import {
   GRPC_CODES,
   outcomeOf,
   sessionLostMessage,
-} from '@quorate/api/common';
+} from '@quorate/store/common';
 import {
   type AttemptFailure,
   classifyFailure,
@@ -20,11 +25,7 @@ import {
   mayAbandonMember,
   RequestIdIssuer,
   type RetryContext,
-} from '@quorate/api/internal';
-import type { Failure, Result } from '@quorate/replica';
-import { type Command, encodeCommand, type Response, ROOT, type StateMachine } from '@quorate/state-machine';
-import { SINCE } from '@quorate/state-machine/model/features';
-import { comparable } from '@quorate/state-machine/reference/model-format';
+} from '@quorate/store/internal';
 import { type AppliedOnceChecker, withoutFinalFlag } from '../../checks/applied-once.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { RecordedRequest } from '../../checks/requests.js';

@@ -1,0 +1,258 @@
+/**
+ * The door of a member that is replaced within its process (reopening-member.ts). During the repair, requests wait and
+ * watches pause, as they do while a cluster elects a leader.
+ */
+
+import { StoreError } from '@quorate/api';
+import { clearTimer, nodePlatform, realSetTimeout } from '@quorate/io/node';
+import {
+  type Behind,
+  type Failure,
+  failure,
+  type HistoryRoom,
+  type LongListener,
+  type Result,
+  stopping,
+} from '@quorate/replica';
+import {
+  type Command,
+  decodeCommand,
+  type ErrorResponse,
+  encodeCommand,
+  type Response,
+  type StoreHash,
+  type Watcher,
+  type WatchOptions,
+  type WatchSink,
+} from '@quorate/state-machine';
+import type { LiveOptions } from '../arguments/live-options.js';
+import { type Consistency, type DoorHeader, type StateSnapshot, type StoreRights } from '../interface/api.js';
+import { ForwardingDoor } from '../interface/forwarding-executor.js';
+import type { Reports } from '../reports/reports.js';
+import type { LongWaiter, ServedDoor, ServedStore } from '../user-executor.js';
+import { ReopeningWatcher } from './reopening-watcher.js';
+
+/** Maximum number of requests that wait for a repair. */
+const WAITING_MAX = 10_000;
+const BUSY = failure('busy', 'rejected', 'too many requests are waiting for this member to be repaired');
+const REPAIR_TIMED_OUT = failure('timeout', 'rejected', 'this member is being repaired');
+
+export interface ReopeningDoorOptions {
+  readonly requestTimeoutMs: number;
+  /** Receives errors thrown by callbacks. */
+  readonly faulted: (error: unknown) => void;
+}
+
+/** The `Record` makes the compiler ask for each new method of a member's door. */
+export class ReopeningDoor
+  extends ForwardingDoor
+  implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor
+{
+  readonly header: DoorHeader;
+  readonly #options: ReopeningDoorOptions;
+  #door: ServedDoor;
+  /** The requests that wait, or undefined unless a repair is under way or has failed. */
+  #waiting: Set<() => void> | undefined;
+  /** The revision that the member had reached when the repair began. */
+  #lastRevision = 0;
+  /** The changes of configure(), which the next member gets too. */
+  #configured: LiveOptions | undefined;
+  readonly #watchers = new Set<ReopeningWatcher>();
+  readonly #leaderListeners = new Set<(leaderId: number) => void>();
+  /** Undefined once the member has stopped for good. */
+  #stopListeners: Set<() => void> | undefined = new Set();
+  #repairError: Error | undefined;
+
+  constructor(door: ServedDoor, options: ReopeningDoorOptions) {
+    super(() => this.#door);
+    this.#options = options;
+    this.#door = door;
+
+    const currentHeader = (): DoorHeader => this.#door.header;
+    this.header = {
+      clusterId: door.header.clusterId,
+      get memberId(): number {
+        return currentHeader().memberId;
+      },
+      get revision(): number {
+        return currentHeader().revision;
+      },
+      get raftTerm(): number {
+        return currentHeader().raftTerm;
+      },
+    };
+
+    this.switchTo(door);
+  }
+
+  get fileLoss(): Error | undefined {
+    return this.#door.fileLoss;
+  }
+
+  get haltError(): Error | undefined {
+    return this.#door.haltError ?? this.#repairError;
+  }
+
+  /** Switches to a new member. Requests go on waiting until resume(). */
+  switchTo(door: ServedDoor): void {
+    this.#door = door;
+    if (this.#configured !== undefined) door.configure?.(this.#configured);
+    door.onLeaderChange((leaderId) => this.#notifyLeaderChange(leaderId));
+    door.onStop(() => (door.awaitsRepair === true ? this.#pause() : this.stop()));
+  }
+
+  /** Ends the repair. The new member must have caught up, or reads would go back in time. */
+  resume(): void {
+    if (this.#waiting === undefined || this.#stopListeners === undefined) return;
+    for (const watcher of this.#watchers) this.#callSafely(() => watcher.attach(this.#door));
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    for (const release of waiting) this.#callSafely(release);
+  }
+
+  /** Fails the waiting requests and notifies the stop listeners, because the member has stopped for good. */
+  stop(repairError?: Error): void {
+    this.#repairError = repairError;
+    const listeners = this.#stopListeners ?? [];
+    this.#stopListeners = undefined;
+    for (const release of this.#waiting ?? []) this.#callSafely(release);
+    this.#waiting?.clear();
+    for (const listener of listeners) this.#callSafely(listener);
+  }
+
+  execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
+    if (this.#waiting === undefined) {
+      this.#door.execute(command, done, long);
+      return;
+    }
+    // The caller may reuse the command's buffers.
+    const copy = decodeCommand(nodePlatform, encodeCommand(nodePlatform, command));
+    this.#wait(() => this.execute(copy, done, long), done);
+  }
+
+  put(command: Uint8Array, waiter: LongWaiter): void {
+    if (this.#waiting === undefined) this.#door.put(command, waiter);
+    else this.#putLater(command, waiter);
+  }
+
+  read(consistency: Consistency, done: (result: Result<undefined>) => void): void {
+    if (this.#waiting === undefined) this.#door.read(consistency, done);
+    else this.#readLater(consistency, done);
+  }
+
+  hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void {
+    if (this.#waiting === undefined) this.#door.hash(revision, done);
+    else this.#wait(() => this.hash(revision, done), done);
+  }
+
+  watch(options: WatchOptions, sink: WatchSink): Watcher {
+    const watcher = new ReopeningWatcher(options, sink, this.#watchers);
+    if (this.#waiting === undefined) watcher.attach(this.#door);
+    else watcher.detach(this.#lastRevision);
+    this.#watchers.add(watcher);
+    return watcher;
+  }
+
+  configure(changes: LiveOptions): void {
+    this.#door.configure?.(changes);
+    this.#configured = { ...this.#configured, ...changes };
+  }
+
+  snapshot(encode?: Parameters<ServedDoor['snapshot']>[0]): StateSnapshot {
+    if (this.#waiting !== undefined) throw new StoreError('busy', 'rejected', REPAIR_TIMED_OUT.message);
+    return this.#door.snapshot(encode);
+  }
+
+  get behind(): Behind | undefined {
+    return this.#waiting === undefined ? this.#door.behind : 'joining';
+  }
+
+  get hasPeers(): boolean | undefined {
+    return this.#door.hasPeers;
+  }
+
+  get reports(): Reports | undefined {
+    return this.#door.reports;
+  }
+
+  store(): ServedStore {
+    return this.#door.store();
+  }
+
+  rights(): StoreRights {
+    return this.#door.rights();
+  }
+
+  historyRoomOf(revision: number): HistoryRoom | undefined {
+    return this.#door.historyRoomOf?.(revision);
+  }
+
+  onLeaderChange(listener: (leaderId: number) => void): () => void {
+    this.#leaderListeners.add(listener);
+    return () => this.#leaderListeners.delete(listener);
+  }
+
+  onStop(listener: () => void): () => void {
+    if (this.#stopListeners === undefined) listener();
+    else this.#stopListeners.add(listener);
+    return () => this.#stopListeners?.delete(listener);
+  }
+
+  /**
+   * A listener that is added during a repair is never called. If the new member is quarantined, it still holds its
+   * watch events back.
+   */
+  onQuarantine(listener: () => void): () => void {
+    return (this.#waiting === undefined ? this.#door.onQuarantine?.(listener) : undefined) ?? ((): void => {});
+  }
+
+  #pause(): void {
+    if (this.#waiting !== undefined || this.#stopListeners === undefined) return;
+    this.#waiting = new Set();
+    this.#lastRevision = this.#door.header.revision;
+    for (const watcher of this.#watchers) watcher.detach();
+    this.#notifyLeaderChange(0);
+  }
+
+  // These two are methods of their own, because a closure would cost put() and read() an allocation at every call.
+  #putLater(command: Uint8Array, waiter: LongWaiter): void {
+    this.#wait(
+      () => this.put(command, waiter),
+      (refusal) => waiter.done(refusal),
+    );
+  }
+
+  #readLater(consistency: Consistency, done: (result: Result<undefined>) => void): void {
+    this.#wait(() => this.read(consistency, done), done);
+  }
+
+  #wait(retry: () => void, refuse: (refusal: Failure) => void): void {
+    const waiting = this.#waiting as Set<() => void>;
+    if (this.#stopListeners === undefined || waiting.size >= WAITING_MAX) {
+      refuse(this.#stopListeners === undefined ? stopping : BUSY);
+      return;
+    }
+
+    const timer = realSetTimeout(() => {
+      waiting.delete(release);
+      this.#callSafely(() => refuse(REPAIR_TIMED_OUT));
+    }, this.#options.requestTimeoutMs);
+    const release = (): void => {
+      clearTimer(timer);
+      retry();
+    };
+    waiting.add(release);
+  }
+
+  #notifyLeaderChange(leaderId: number): void {
+    for (const listener of this.#leaderListeners) this.#callSafely(() => listener(leaderId));
+  }
+
+  #callSafely(callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.#options.faulted(error);
+    }
+  }
+}
