@@ -105,7 +105,7 @@ test("unstorage's watch warns if its embedded member stops by itself", async (t)
   await createStorage({ driver: storageDriver(store) }).watch(() => {});
 
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
-  Object.assign(store.door.store(), { apply: () => assert.fail('broken') });
+  Object.assign(store.executor.store(), { apply: () => assert.fail('broken') });
   await assert.rejects(store.kv.create('a', 'b'));
   const expected = /the watch of .* has ended: the store has stopped.*broken/;
   await waitUntil(() => mock.calls.some((call) => expected.test(String(call.arguments[0]))), 'the watch warns');

@@ -5,7 +5,7 @@ import { checks } from '@quorate/store/arguments/store-checks';
 import { type CloseOptions, DRAIN_TIMEOUT_MS } from '@quorate/store/basic-store';
 import { pause, systemClock } from '@quorate/store/common/clock';
 import { invalid, STORE_CLOSED, StoreError } from '@quorate/store/common/errors';
-import { repeat, untilAborted } from '@quorate/store/common/restarts';
+import { restartOnFailure, untilAborted } from '@quorate/store/common/restarts';
 import { fileLossOf, hasStoppedByItself, KEPT_STORE } from '@quorate/store/stops';
 import { checkStore } from './check-store.js';
 import type { Store } from './store.js';
@@ -192,7 +192,7 @@ class Keeper {
           waiting.delete(name);
           const what = `the task ${JSON.stringify(name)} of ${this.#label}`;
           // close() drains the jobs before it aborts `closing`. An earlier abort would interrupt a schedule's run.
-          void repeat(what, store.clock, TASK_PAUSE_MS_MAX, [replaced, store.closing], async (signal) => {
+          void restartOnFailure(what, store.clock, TASK_PAUSE_MS_MAX, [replaced, store.closing], async (signal) => {
             if (store.draining.aborted) return;
             await store.task(Promise.resolve(task(store, signal)));
             // A task may resolve and leave a subscription behind, which needs its signal to stay connected.
@@ -204,6 +204,12 @@ class Keeper {
       await untilAborted(wanted, store.closed);
       throw store.closed.reason;
     };
-    void repeat(`the store of ${this.#label}`, systemClock, OPEN_PAUSE_MS_MAX, [replaced, started], runOnStore);
+    void restartOnFailure(
+      `the store of ${this.#label}`,
+      systemClock,
+      OPEN_PAUSE_MS_MAX,
+      [replaced, started],
+      runOnStore,
+    );
   }
 }

@@ -42,7 +42,7 @@ for (const takesStopped of [false, true]) {
     const stopped = takesStopped && server.stopped;
 
     const working = store.queue('mail').work(() => {});
-    Object.assign(store.door.rights(), { apply: () => assert.fail('the store is broken') });
+    Object.assign(store.executor.rights(), { apply: () => assert.fail('the store is broken') });
     store.kv.create('a', 'b').catch(() => {});
 
     await assert.rejects(working, /the store is broken/);

@@ -10,6 +10,6 @@ export {
   quotaOptions,
   userLeasesWithin,
 } from './member/arguments/memory-quota.js';
-export { backupOf, ReplicaDoor } from './member/executor.js';
+export { backupOf, ReplicaExecutor } from './member/executor.js';
 export { slicedWork } from './member/sliced-work.js';
 export { piecesOf } from './member/start/backup-pieces.js';

@@ -1,5 +1,5 @@
 /**
- * The parts of a running member that a protocol server needs, for this repository's own packages: doors, failures,
+ * The parts of a running member that a protocol server needs, for this repository's own packages: executors, failures,
  * limits and reports.
  */
 
@@ -16,7 +16,7 @@ export type { MemberErrorCode, PutWaiter, ServedKv, StoreRights } from './member
 export { isMemberError, openError, promiseCallback, toError } from './member/interface/member-errors.js';
 export { storeError } from './member/key-value.js';
 export { clusterForCaller } from './member/member-cluster.js';
-export { privilegedDoor, servedDoor, uncheckedStoreOf } from './member/privileged-executor.js';
+export { privilegedExecutor, servedExecutor, uncheckedStoreOf } from './member/privileged-executor.js';
 export type { JournalEventData } from './member/reports/journal.js';
 export type { RequestKind } from './member/reports/log-progress.js';
 export type {
@@ -31,4 +31,10 @@ export { Reports, WATCHERS_MAX } from './member/reports/reports.js';
 export type { Load, LoadAmounts, LoadRequest, LoadRow, Phases, SlowRequest } from './member/reports/traffic-report.js';
 export { slicedWork } from './member/sliced-work.js';
 export { Standalone } from './member/standalone.js';
-export { type Caller, type LongWaiter, type ServedDoor, type ServedStore, UserDoor } from './member/user-executor.js';
+export {
+  type Caller,
+  type LongWaiter,
+  type ServedExecutor,
+  type ServedStore,
+  UserExecutor,
+} from './member/user-executor.js';

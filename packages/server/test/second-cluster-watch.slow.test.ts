@@ -62,7 +62,7 @@ test('split-brain detection', { concurrency: true }, async (t) => {
     t.test('a joining member stops refusing clients when the other cluster loses its leader', async () => {
       const behind = openStandalone();
       t.after(() => behind.close());
-      Object.defineProperty(behind.door, 'behind', { value: 'joining' });
+      Object.defineProperty(behind.executor, 'behind', { value: 'joining' });
       const status = behind.cluster.status();
       Object.assign(behind.cluster, { status: () => ({ ...status, id: status.id + 1 }) });
       assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
@@ -72,7 +72,7 @@ test('split-brain detection', { concurrency: true }, async (t) => {
       async () => {
         const restarted = openStandalone();
         t.after(() => restarted.close());
-        Object.defineProperty(restarted.door, 'behind', { value: 'restarted' });
+        Object.defineProperty(restarted.executor, 'behind', { value: 'restarted' });
         assert.deepEqual(await gaveWay(t, { member: restarted }, [1, 1, 0, 0]), [false, false, true, true, true]);
       },
     ),

@@ -46,6 +46,6 @@ export const rights: readonly Mutant[] = [
     bug: 'own',
     name: 'serves-before-catching-up',
     planted: 'gate: a member that joins or restarts serves clients on the permissions that it has so far',
-    edits: [inReplica('requests/client-gate', 'this.#door.behind === undefined && ', '')],
+    edits: [inReplica('requests/client-gate', 'this.#executor.behind === undefined && ', '')],
   },
 ];

@@ -4,16 +4,16 @@ import { type TestContext, test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { Link } from '@quorate/testkit/servers/link';
-import { doorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
+import { executorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 
-function withAnotherId(door: MemberDoor): MemberDoor {
-  return doorWith(door, {
+function withAnotherId(executor: MemberExecutor): MemberExecutor {
+  return executorWith(executor, {
     get header() {
-      return { ...door.header, clusterId: 2 };
+      return { ...executor.header, clusterId: 2 };
     },
   });
 }
@@ -22,8 +22,8 @@ function withAnotherId(door: MemberDoor): MemberDoor {
  * Starts two clusters behind one address, which leads to the first until restore() is called. The second has lower
  * revisions.
  */
-async function twoClusters(t: TestContext, door: (door: MemberDoor) => MemberDoor = withAnotherId) {
-  const [first, second] = [await runEtcd(t), await runEtcd(t, { door })];
+async function twoClusters(t: TestContext, executor: (executor: MemberExecutor) => MemberExecutor = withAnotherId) {
+  const [first, second] = [await runEtcd(t), await runEtcd(t, { executor })];
   for (let count = 0; count < 50; count += 1) await first.member.kv.put('other', '');
   let target: RunningEtcd = first;
   const link = await Link.to(() => target.address);
@@ -96,7 +96,7 @@ for (const [name, open] of Object.entries(CLIENTS)) {
   });
 
   test(`a watch fails in a store that was emptied and refilled beyond its revision (${name})`, async (t) => {
-    const { address, restored, restore } = await twoClusters(t, (door) => door);
+    const { address, restored, restore } = await twoClusters(t, (executor) => executor);
     await using store = await open(address);
     const watch = store.watch({ prefix: 'flags/' }).batches();
     await watch.next();

@@ -5,7 +5,7 @@ import { testStore } from '@quorate/member/test-store';
 import { BasicStore } from '@quorate/store/basic-store';
 import { systemClock } from '@quorate/store/common/clock';
 import { StoreError } from '@quorate/store/common/errors';
-import { WriteTurns } from '@quorate/store/writes/emulated-write-queue';
+import { EmulatedWriteQueue } from '@quorate/store/writes/emulated-write-queue';
 
 const CALLS = 200;
 const NO_BOUNDS = (): object => ({});
@@ -31,8 +31,8 @@ for (const [processes, requestsMax] of [
   });
 }
 
-function heldTurn(): { turns: WriteTurns; fail: (error: Error) => void } {
-  const turns = new WriteTurns({ clock: systemClock, random: () => 0 });
+function heldTurn(): { turns: EmulatedWriteQueue; fail: (error: Error) => void } {
+  const turns = new EmulatedWriteQueue({ clock: systemClock, random: () => 0 });
   let fail!: (error: Error) => void;
   void turns.run('n', NO_BOUNDS, () => new Promise((_resolve, reject) => (fail = reject))).catch(() => {});
   return { turns, fail };

@@ -110,7 +110,7 @@ test('a cluster restored from a snapshot also detects an unmounted backup direct
   const { point, start, swap } = machine(t);
   const first = await start('data');
   await first.isOk();
-  const [snapshot, source] = [first.member.door.snapshot(), [] as Buffer[]];
+  const [snapshot, source] = [first.member.executor.snapshot(), [] as Buffer[]];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(Buffer.from(piece));
   snapshot.release();
   await restore({ dir: path.join(point, '../restored'), name: 'a', source });

@@ -45,7 +45,7 @@ test('both a new store and a restored store upload a write made just before clos
   await write(join(root, 'old'), backup, 'a');
   assert.equal(await keysIn(backup), 'a');
   const old = await open({ dir: join(root, 'old'), backup });
-  const snapshot = old.door.snapshot();
+  const snapshot = old.executor.snapshot();
   const pieces = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece);
   await old.kv.put('b', 'value');

@@ -10,19 +10,20 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
-import type { Failure, MemberDoor } from '@quorate/member';
+import type { Failure, MemberExecutor } from '@quorate/member';
 import { bestSurvivor } from '@quorate/server/common';
 import { storeOf } from '@quorate/testkit/common/store-of';
 import { quorate as plainQuorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { testModes } from '@quorate/testkit/servers/modes';
-import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
+import { executorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
 import { pipeAndVerify, saveStream } from '../../src/backup/snapshot-file.js';
 import { backupWarning } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
 
-const cutOff = (door: MemberDoor): MemberDoor => doorWith(door, { read: (_consistency, done) => done(NO_LEADER) });
+const cutOff = (executor: MemberExecutor): MemberExecutor =>
+  executorWith(executor, { read: (_consistency, done) => done(NO_LEADER) });
 
 function backupFile(t: TestContext): string {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-backups-'));
@@ -43,7 +44,7 @@ const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: 
 testModes(
   'snapshot save tries the next endpoint when a member is partitioned from the cluster',
   async (t, { quorate, runEtcd }) => {
-    const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
+    const [behind, current] = [await runEtcd(t, { executor: cutOff }), await runEtcd(t)];
     await current.member.kv.put('new', 'x');
     const save = ['snapshot', 'save', backupFile(t), '--json', '-e', behind.address];
     const failed = await quorate([...save, '-e', await unusedAddress(), '--timeout', '500ms']);
@@ -57,7 +58,7 @@ testModes(
 testModes(
   'snapshot save can download from a learner unless the user logs in with a password',
   async (t, { login, quorate, runEtcd }) => {
-    const { address } = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
+    const { address } = await runEtcd(t, { executor: (executor) => executorWith(executor, { isLearner: () => true }) });
     const voter = await runEtcd(t);
     await voter.member.kv.put('only at the voter', 'x');
     const next = login === 'password' ? ['-e', voter.address] : [];
@@ -68,7 +69,7 @@ testModes(
 
 test('snapshot save requires --stale for a learner that stopped serving because of a split brain', async (t) => {
   const { address } = await runPlain(t, {
-    door: (own) => doorWith(own, { isLearner: () => true }),
+    executor: (own) => executorWith(own, { isLearner: () => true }),
     isYielding: () => true,
   });
   const save = ['snapshot', 'save', backupFile(t), '-e', address];
@@ -79,8 +80,8 @@ test('snapshot save requires --stale for a learner that stopped serving because 
 
 testModes("snapshot save discards a backup that is behind the cluster's current revision", async (t, mode) => {
   const behind = await mode.runEtcd(t);
-  const snapshot: MemberDoor['snapshot'] = () => behind.member.door.snapshot();
-  const { address, member } = await mode.runEtcd(t, { door: (door) => doorWith(door, { snapshot }) });
+  const snapshot: MemberExecutor['snapshot'] = () => behind.member.executor.snapshot();
+  const { address, member } = await mode.runEtcd(t, { executor: (executor) => executorWith(executor, { snapshot }) });
   await member.kv.put('new', 'x');
   const file = backupFile(t);
   const { code, err } = await mode.quorate(['snapshot', 'save', file, '-e', address]);
@@ -89,7 +90,7 @@ testModes("snapshot save discards a backup that is behind the cluster's current 
 });
 
 test('snapshot save rejects a stale backup when a load balancer routes the download to a lagging learner', async (t) => {
-  const learner = await runPlain(t, { door: (own) => doorWith(own, { isLearner: () => true }) });
+  const learner = await runPlain(t, { executor: (own) => executorWith(own, { isLearner: () => true }) });
   const current = await runPlain(t);
   await current.member.kv.put('new', 'x');
   const file = backupFile(t);
@@ -102,9 +103,9 @@ test('snapshot save rejects a stale backup when a load balancer routes the downl
 for (const role of ['voter', 'learner']) {
   test(`snapshot save discards a backup whose cluster ID differs from the ID reported by the ${role}`, async (t) => {
     const { address } = await runPlain(t, {
-      door: (own) =>
-        doorWith(own, {
-          header: Object.create(own.header, { clusterId: { value: 2 } }) as MemberDoor['header'],
+      executor: (own) =>
+        executorWith(own, {
+          header: Object.create(own.header, { clusterId: { value: 2 } }) as MemberExecutor['header'],
           isLearner: () => role === 'learner',
         }),
     });

@@ -279,7 +279,7 @@ for (const isEncrypted of [true, false]) {
     const auth = { rootPassword: 'the root password' };
     const plain = await open({ dir: site.at('old'), auth });
     await plain.kv.put('a/telling/name', inFull);
-    const { tokenKey, users } = plain.door.rights().auth;
+    const { tokenKey, users } = plain.executor.rights().auth;
     await plain.close();
     await site.member('old', ({ kv }) => kv.put('another/telling/name', inLog));
     const stored = site.files.flatMap((name) => [Buffer.from(name), readFileSync(path.join(site.bucket, name))]);

@@ -34,7 +34,7 @@ async function openThree(t: TestContext): Promise<readonly [Member, Member, Memb
 /** Flips a bit in the member's memory: the store returns a view of its own bytes. */
 async function flip(member: Member, bit: number): Promise<void> {
   await member.kv.get('key');
-  const { value } = member.door.store().get('key') ?? assert.fail('the key exists');
+  const { value } = member.executor.store().get('key') ?? assert.fail('the key exists');
   value[0] = (value[0] ?? 0) ^ bit;
 }
 
@@ -77,7 +77,7 @@ test('quorate check raises the CORRUPT alarm and names the member whose data dif
   await assert.rejects(a.kv.put('key', 'more'), { code: 'corrupt' });
 
   // The alarm keeps the remaining differing member running.
-  const served = await runEtcd(t, { door: () => c.door, cluster: c.cluster });
+  const served = await runEtcd(t, { executor: () => c.executor, cluster: c.cluster });
   const watch = (): Promise<string> =>
     fetch(`http://${served.address}/v3/watch`, {
       method: 'POST',
@@ -99,7 +99,10 @@ test('quorate check raises the CORRUPT alarm and names the member whose data dif
   assert.match(await openWatch, /"created":true[^]*server stopped/);
   assert.match(await watch(), /^[^\n]*server stopped[^\n]*\n?$/);
   const range = { key: 'key', rangeEnd: undefined, startRevision: 1, previous: false, noPut: false, noDelete: false };
-  assert.throws(() => c.door.watch(range, { events: () => true, compacted: () => {} }), /differs from the majority/);
+  assert.throws(
+    () => c.executor.watch(range, { events: () => true, compacted: () => {} }),
+    /differs from the majority/,
+  );
   // A restart would not help, and would take a vote away.
   assert.equal((await new HealthChecks().livez({ member: c, stopping: false }, undefined, ''))?.status, 200);
   const samples = (await new Metrics(() => a, { process: false }).render()).match(
@@ -114,7 +117,7 @@ test('quorate check raises the CORRUPT alarm and names the member whose data dif
   ]);
 
   // Only an operator who deals with the alarm may save a state that is known to be wrong.
-  const saving = c.door.snapshot();
+  const saving = c.executor.snapshot();
   // The member that differs passes on what the operator needs.
   assert.match((await quorate(['check', '-e', served.address])).err, /c has data that differs/);
   assert.match((await quorate(['disarm', '-e', served.address])).out, /^cleared the CORRUPT alarm/);

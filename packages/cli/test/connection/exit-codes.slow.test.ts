@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { Failure } from '@quorate/member';
 import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
+import { executorWith, runEtcd } from '@quorate/testkit/servers/server';
 
 const READS = [['ls'], ['get', 'a'], ['user', 'list'], ['snapshot', 'save', path.join(tmpdir(), 'missing', 'backup')]];
 
@@ -24,7 +24,7 @@ test('administrative commands report missing credentials as a usage error', asyn
 test('when a member is overloaded, key-value commands exit with code 4 and other commands with code 1', async (t) => {
   const busy: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'busy' };
   const { address } = await runEtcd(t, {
-    door: (door) => doorWith(door, { read: (_consistency, done) => done(busy) }),
+    executor: (executor) => executorWith(executor, { read: (_consistency, done) => done(busy) }),
   });
   // The commands repeat a refused call until their timeout, which must leave a busy machine the time to connect.
   assert.deepEqual(await codesOf('-e', address, '--timeout', '3s'), [4, 4, 1, 1]);

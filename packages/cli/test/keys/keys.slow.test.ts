@@ -8,12 +8,12 @@ import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { Failure, MemberDoor } from '@quorate/member';
+import type { Failure, MemberExecutor } from '@quorate/member';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate as plainQuorate, startHangUpServer, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { Mode, testModes } from '@quorate/testkit/servers/modes';
-import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
+import { executorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
 
 const execute = promisify(execFile);
 
@@ -89,11 +89,11 @@ test('an argument that is not UTF-8 is refused', async () => {
 testModes('get passes the requested consistency level to the server', async (t, { quorate, runEtcd }) => {
   const asked: string[] = [];
   const { address } = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
+    executor: (executor) =>
+      executorWith(executor, {
         read(consistency, done) {
           asked.push(consistency);
-          door.read(consistency, done);
+          executor.read(consistency, done);
         },
       }),
   });
@@ -138,8 +138,8 @@ testModes(
 /** Wraps a member's interface so that every read and write fails with `failure`. */
 const failing =
   (failure: Failure) =>
-  (door: MemberDoor): MemberDoor =>
-    doorWith(door, {
+  (executor: MemberExecutor): MemberExecutor =>
+    executorWith(executor, {
       execute: (_command, done) => done(failure),
       put: (_command, waiter) => waiter.done(failure),
       read: (_consistency, done) => done(failure),
@@ -150,7 +150,7 @@ const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown
 const NOT_SAID: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'timed out' };
 
 testModes('commands try the next endpoint when a member has no leader', async (t, { quorate, runEtcd }) => {
-  const { address } = await runEtcd(t, { door: failing(NO_LEADER) });
+  const { address } = await runEtcd(t, { executor: failing(NO_LEADER) });
   const { address: healthy } = await runEtcd(t);
   assert.equal((await quorate(['put', 'a', 'b', '-e', address, '-e', healthy])).code, 0);
   assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
@@ -168,7 +168,7 @@ testModes('commands try the next endpoint when a member has no leader', async (t
 async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): Promise<string> {
   const ignore = (): void => (hangsUp ? link.cut() : undefined);
   const { address } = await runEtcd(t, {
-    door: (door) => doorWith(door, { execute: ignore, put: ignore, read: ignore }),
+    executor: (executor) => executorWith(executor, { execute: ignore, put: ignore, read: ignore }),
   });
   const link = await Link.to(address);
   t.after(() => link.close());
@@ -230,10 +230,10 @@ testModes(
   'a serializable read works without a leader when authentication is enabled',
   async (t, { quorate, runEtcd }) => {
     const { member, address } = await runEtcd(t, {
-      door: (door) =>
-        doorWith(door, {
+      executor: (executor) =>
+        executorWith(executor, {
           read: (consistency, done) =>
-            consistency === 'serializable' ? door.read(consistency, done) : done(NO_LEADER),
+            consistency === 'serializable' ? executor.read(consistency, done) : done(NO_LEADER),
         }),
     });
     await member.kv.put('a', 'b');
@@ -261,9 +261,10 @@ test('put exits with code 1 after too many failed logins', async (t) => {
 test('a write whose response is lost is retried and applied exactly once', async (t) => {
   let losses = 0;
   const server = await runPlainEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
-        execute: (command, done, ...rest) => door.execute(command, losses-- > 0 ? () => done(UNKNOWN) : done, ...rest),
+    executor: (executor) =>
+      executorWith(executor, {
+        execute: (command, done, ...rest) =>
+          executor.execute(command, losses-- > 0 ? () => done(UNKNOWN) : done, ...rest),
       }),
   });
   // A change of roles gives this server the cluster version that has sessions.
@@ -287,7 +288,7 @@ test('a write is not retried after a lost response if the server cannot deduplic
   assert.equal(await member.kv.get('a'), undefined);
   assert.equal((await quorate(['get', 'a', '-e', hangingUp, '-e', address])).code, 3);
   for (const failure of [UNKNOWN, NOT_SAID]) {
-    const { address: losing } = await runEtcd(t, { door: failing(failure) });
+    const { address: losing } = await runEtcd(t, { executor: failing(failure) });
     assert.equal((await quorate(['put', 'a', 'b', '-e', losing, '-e', address])).code, 5, failure.code);
     assert.equal((await quorate(['del', 'a', '-e', losing, '-e', address])).code, 5, failure.code);
     assert.equal(await member.kv.get('a'), undefined);

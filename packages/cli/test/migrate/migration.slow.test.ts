@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, ClientStore, type KeyValue, op } from '@quorate/client';
-import type { Member, MemberDoor } from '@quorate/member';
+import type { Member, MemberExecutor } from '@quorate/member';
 import { NO_LEASE, type RangeOperation, type StateMachine } from '@quorate/state-machine';
 import { storeOf } from '@quorate/testkit/common/store-of';
-import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
+import { executorWith, runEtcd, until } from '@quorate/testkit/servers/server';
 import { CopyBatch } from '../../src/migrate/batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from '../../src/migrate/difference.js';
 import { Migration, type MigrationOptions } from '../../src/migrate/migration.js';
@@ -20,8 +20,8 @@ import { MigrationTarget } from '../../src/migrate/target.js';
  * Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for
  * keys.
  */
-function otherEtcd(door: MemberDoor): MemberDoor {
-  const store = door.store();
+function otherEtcd(executor: MemberExecutor): MemberExecutor {
+  const store = executor.store();
   const range = (operation: RangeOperation): ReturnType<StateMachine['range']> => {
     const response = store.range(operation);
     if (response.kind === 'error' || !operation.keysOnly) return response;
@@ -34,8 +34,8 @@ function otherEtcd(door: MemberDoor): MemberDoor {
       return typeof value === 'function' ? (value.bind(of) as unknown) : value;
     },
   });
-  const header = Object.create(door.header, { clusterId: { value: 2 } }) as typeof door.header;
-  return doorWith(door, { store: () => proxy, header });
+  const header = Object.create(executor.header, { clusterId: { value: 2 } }) as typeof executor.header;
+  return executorWith(executor, { store: () => proxy, header });
 }
 
 interface Pair {
@@ -49,7 +49,7 @@ interface Pair {
 }
 
 async function pair(t: TestContext): Promise<Pair> {
-  const servers = await Promise.all([runEtcd(t, { door: otherEtcd }), runEtcd(t)]);
+  const servers = await Promise.all([runEtcd(t, { executor: otherEtcd }), runEtcd(t)]);
   const [source, target] = servers.map(({ address }) => new Client({ endpoints: [address] })) as [Client, Client];
   t.after(() => Promise.all([source.close(), target.close()]));
   const base = {

@@ -128,7 +128,7 @@ test('copying users from etcd 3.4 detects passwordless users by attempting to lo
   });
   assert.equal(await isAuthEnabled(source), true);
   await copyUsers(source, target, assert.fail);
-  assert.equal(to.member.door.rights().auth.users.get('anna')?.passwordHash, '');
+  assert.equal(to.member.executor.rights().auth.users.get('anna')?.passwordHash, '');
 });
 
 test('the keys of a source with authentication are copied only to a target with authentication', async (t) => {

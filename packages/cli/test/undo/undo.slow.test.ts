@@ -37,7 +37,7 @@ async function started(t: TestContext, options: TestEtcdOptions = {}) {
   ): Promise<CliResult> =>
     quorate(['undo', '--prefix', prefix, '--revision', String(revision), ...flags, '-e', running.address], {}, io);
   const alarm = (action: 'activate' | 'deactivate'): void =>
-    running.member.door.execute(
+    running.member.executor.execute(
       { operation: { kind: 'alarm', action, alarm: 'no-space', member: 1 }, limits: undefined },
       () => {},
     );
@@ -381,7 +381,7 @@ test('undo requires read and write permission on every key under the prefix', as
     { change: 'grant-role', user: 'root', role: 'root' },
     { change: 'enable', tokenKey: Buffer.alloc(32, 1) },
   ] as const) {
-    member.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, () => {});
+    member.executor.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, () => {});
   }
   const anna = (...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], { QUORATE_USER: 'anna', QUORATE_PASSWORD: PASSWORD });

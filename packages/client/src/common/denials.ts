@@ -4,7 +4,7 @@
  */
 
 import { type TxnKeyRange, txnKeyRanges } from '@quorate/proto/txn-parts';
-import { textOf } from '@quorate/store/arguments';
+import { decodeUtf8 } from '@quorate/store/arguments';
 import { isGrpcError } from './errors.js';
 
 const KEYS_MAX = 5;
@@ -66,5 +66,5 @@ function isUnbounded(bound: Uint8Array): boolean {
 }
 
 function quoted(key: Uint8Array): string {
-  return JSON.stringify(textOf(key.subarray(0, KEY_BYTES_MAX))) + (key.length > KEY_BYTES_MAX ? '...' : '');
+  return JSON.stringify(decodeUtf8(key.subarray(0, KEY_BYTES_MAX))) + (key.length > KEY_BYTES_MAX ? '...' : '');
 }

@@ -10,7 +10,7 @@ const ITERATION_BUDGET_MS = 10;
 /** Minimum bytes charged per socket read, because each read has a fixed overhead. */
 const READ_BYTES_MIN = 64;
 
-export class Turns {
+export class EventLoopBudget {
   /** Whether this event-loop iteration's time budget is spent. CPU-heavy work must then call wait(). */
   isSpent = false;
   readonly #waitQueue = new Set<() => void>();
@@ -74,4 +74,4 @@ export class Turns {
 }
 
 /** The time budget per event-loop iteration. All servers of a process share it, because they share the event loop. */
-export const turns: Turns = new Turns();
+export const eventLoopBudget: EventLoopBudget = new EventLoopBudget();

@@ -7,7 +7,7 @@
  * section below.
  */
 import { gunzipSync } from 'node:zlib';
-import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
+import { COSTLY_BYTES, eventLoopBudget } from '../common/event-loop-budget.js';
 import type { ServerLimits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import type { Accountant, CallReservation } from '../common/reservations.js';
@@ -546,9 +546,9 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    * only whole frames, and one frame or the inbox may hold many messages.
    */
   private deliverCostly(message: Uint8Array, isCompressed: boolean, isSmall: boolean): boolean {
-    if (turns.isSpent && this.isDuplex && !(isSmall && turns.admits(this, message.length))) {
+    if (eventLoopBudget.isSpent && this.isDuplex && !(isSmall && eventLoopBudget.admits(this, message.length))) {
       this.isThrottled = true;
-      turns.wait(() => {
+      eventLoopBudget.wait(() => {
         this.isThrottled = false;
         this.receiveMore();
       });
@@ -557,7 +557,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     const begunMs = performance.now();
     if (isCompressed) this.deliverCompressed(message);
     else this.deliver(message);
-    turns.spend(performance.now() - begunMs);
+    eventLoopBudget.spend(performance.now() - begunMs);
     return true;
   }
 

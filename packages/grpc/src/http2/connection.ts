@@ -6,7 +6,7 @@
  * gives the client `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
-import { turns } from '../common/event-loop-budget.js';
+import { eventLoopBudget } from '../common/event-loop-budget.js';
 import type { GrpcServerOptions, ServerLimits } from '../common/options.js';
 import {
   CLIENT_PREFACE,
@@ -238,7 +238,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   #read(chunk: Buffer): void {
     this.#nowMs = this.#deps.now();
     this.#lastReceivedMs = this.#nowMs;
-    if (!turns.admits(this, chunk.length)) return this.#defer(chunk);
+    if (!eventLoopBudget.admits(this, chunk.length)) return this.#defer(chunk);
 
     const begunMs = performance.now();
     try {
@@ -250,7 +250,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
       this.#fail(ErrorCode.internalError, 'internal error');
       this.#deps.handlerFailed(error);
     } finally {
-      turns.spend(performance.now() - begunMs);
+      eventLoopBudget.spend(performance.now() - begunMs);
     }
   }
 
@@ -261,7 +261,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   #defer(rest: Buffer): void {
     this.#deferredInput = Buffer.from(rest);
     this.#socket.pause();
-    turns.wait(() => {
+    eventLoopBudget.wait(() => {
       const deferred = this.#deferredInput;
       this.#deferredInput = undefined;
       if (deferred === undefined || this.#state === 'closing' || this.#state === 'gone') return;

@@ -5,7 +5,7 @@
  * only that stream.
  */
 
-import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
+import { COSTLY_BYTES, eventLoopBudget } from '../common/event-loop-budget.js';
 import type { ServerLimits } from '../common/options.js';
 import { ConnectionError, ErrorCode, Flag, FrameType, readU31 } from '../common/protocol.js';
 import type { ServerCall } from '../grpc/call.js';
@@ -65,7 +65,7 @@ export class Receiver implements FrameSink {
   }
 
   mustWait(type: number, streamId: number, length: number): boolean {
-    if (!turns.isSpent || type !== FrameType.data) return false;
+    if (!eventLoopBudget.isSpent || type !== FrameType.data) return false;
     return length >= COSTLY_BYTES || this.#deps.calls.get(streamId)?.mayBeCostly === true;
   }
 

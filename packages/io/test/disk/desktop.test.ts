@@ -24,7 +24,7 @@ test('a data directory counts as empty if it contains only files left by a deskt
   await first.kv.put('a', 'b');
   emptied('second', 'snapshots');
   const dir = emptied('second');
-  const snapshot = first.door.snapshot();
+  const snapshot = first.executor.snapshot();
   const source: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(piece.slice());
   snapshot.release();

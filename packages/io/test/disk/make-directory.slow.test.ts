@@ -55,7 +55,7 @@ describe('makeFolder()', () => {
       await assert.rejects(open({ dir: folder }), { name: 'StoreError', code: 'data-folder', message });
     }
     const member = await open({ dir: path.join(root, 'saved') });
-    const snapshot = member.door.snapshot();
+    const snapshot = member.executor.snapshot();
     const pieces: Uint8Array[] = [];
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
     snapshot.release();

@@ -68,7 +68,7 @@ export class Host {
 
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
-    member.door.onStop(() => void this.#stopServing());
+    member.executor.onStop(() => void this.#stopServing());
 
     // Disconnect the guests only once the member has stopped, because none could lock the directory and take over
     // earlier.

@@ -1,4 +1,4 @@
-/** Implements the Backend of @quorate/store on top of a member's door. */
+/** Implements the Backend of @quorate/store on top of a member's executor. */
 
 import { hostname } from 'node:os';
 import {
@@ -47,7 +47,7 @@ import { type Consistency, type Limits } from '../member/interface/api.js';
 import { callError, toError } from '../member/interface/member-errors.js';
 import { expectResponse, storeError, toKey } from '../member/key-value.js';
 import { uncheckedStoreOf } from '../member/privileged-executor.js';
-import type { ServedDoor } from '../member/user-executor.js';
+import type { ServedExecutor } from '../member/user-executor.js';
 import type { CallRetrier } from './call-retrier.js';
 import { hasCreated, withoutPrevious } from './created.js';
 import { EventLoopYielder } from './event-loop-yielder.js';
@@ -96,7 +96,7 @@ export class MemberBackend implements Backend {
   readonly reads: { total: number };
   /** @internal */
   stopError: Backend['stopError'];
-  readonly #door: ServedDoor;
+  readonly #executor: ServedExecutor;
   readonly #newLeaseId: () => bigint;
   readonly #yielder: EventLoopYielder | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
@@ -105,7 +105,7 @@ export class MemberBackend implements Backend {
   readonly #haltError: MemberBackendOptions['haltError'];
   readonly #closed = new AbortController();
 
-  constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
+  constructor(executor: ServedExecutor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
 
     this.clock = clock;
@@ -113,7 +113,7 @@ export class MemberBackend implements Backend {
     this.random = random;
     this.callTimeoutMs = options.callTimeoutMs;
     this.reads = reads;
-    this.#door = door;
+    this.#executor = executor;
     this.#checkRead = options.checkRead;
     this.#limits = options.limits;
     this.#newLeaseId = newLeaseId;
@@ -125,8 +125,8 @@ export class MemberBackend implements Backend {
       write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, throwIfError),
       catchUp: (call: CallOptions) => this.#catchUp('linearizable', call),
     };
-    const isElsewhere = clock === systemClock ? () => door.hasPeers === true : undefined;
-    this.leases = new LeaseKeeper(clock, { ...leaseCallsOf(deps, door, newLeaseId), isElsewhere });
+    const isElsewhere = clock === systemClock ? () => executor.hasPeers === true : undefined;
+    this.leases = new LeaseKeeper(clock, { ...leaseCallsOf(deps, executor, newLeaseId), isElsewhere });
   }
 
   get closed(): AbortSignal {
@@ -141,17 +141,17 @@ export class MemberBackend implements Backend {
 
   /** @internal */
   async quota(): Promise<{ bytesUsed: number; historyBytes: number; bytesMax: number }> {
-    return { ...this.#door.quota(), historyBytes: this.#door.store().historyBytes };
+    return { ...this.#executor.quota(), historyBytes: this.#executor.store().historyBytes };
   }
 
   /** @internal */
   async dateOf(revision: number): Promise<number | undefined> {
-    return this.#door.store().dates?.dateOf(revision);
+    return this.#executor.store().dates?.dateOf(revision);
   }
 
   /** @internal */
   readSource(): unknown {
-    return uncheckedStoreOf(this.#door);
+    return uncheckedStoreOf(this.#executor);
   }
 
   async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {
@@ -159,7 +159,7 @@ export class MemberBackend implements Backend {
     const { revision, consistency = 'linearizable' } = options;
     await this.#catchUp(consistency, options);
     this.reads.total += 1;
-    const store = this.#door.store();
+    const store = this.#executor.store();
     const found =
       revision === undefined
         ? store.get(at)
@@ -173,20 +173,20 @@ export class MemberBackend implements Backend {
       await this.#read(request.serializable === true ? 'serializable' : 'linearizable', call);
       this.reads.total += 1;
       this.#checkRead?.(operation);
-      return await readRangeInSlices(this.#door.store(), operation, call.signal, checkSlice);
+      return await readRangeInSlices(this.#executor.store(), operation, call.signal, checkSlice);
     });
   }
 
   put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {
     const put = this.#putOf(key, value, options, true);
     if (put === undefined) return undefined;
-    const command = { operation: withoutPrevious(this.#door, put), limits: this.#limits };
+    const command = { operation: withoutPrevious(this.#executor, put), limits: this.#limits };
     return this.execute(command, options, (response) => this.#putResultOf(put.key, response));
   }
 
   #putResultOf(key: string, response: Response): PutResult {
     const { revision } = expectResponse(throwIfError(response), 'put');
-    const created = hasCreated(uncheckedStoreOf(this.#door), key, revision);
+    const created = hasCreated(uncheckedStoreOf(this.#executor), key, revision);
     if (!created.ok) throw tagAsDeduplicated(toError(created));
     return { revision, created: created.value };
   }
@@ -234,7 +234,7 @@ export class MemberBackend implements Backend {
   }
 
   watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
-    return watchOf(this.#door, range, settings);
+    return watchOf(this.#executor, range, settings);
   }
 
   /**
@@ -252,8 +252,8 @@ export class MemberBackend implements Backend {
         const long =
           convertLong && ((response: LongResponse, most: number): void => resolve(convertLong(response, most)));
         try {
-          if (this.#retrier === undefined) this.#door.execute(command, done, long);
-          else this.#retrier.execute(this.#door, command, call, done, long);
+          if (this.#retrier === undefined) this.#executor.execute(command, done, long);
+          else this.#retrier.execute(this.#executor, command, call, done, long);
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
           throw error instanceof StoreCodecError ? invalid(`invalid command: ${error.message}`, error) : error;
@@ -265,7 +265,7 @@ export class MemberBackend implements Backend {
   /** Returns undefined if the cluster cannot give a key a time to live yet. */
   #putOf(key: Bytes, value: Bytes, options: PlainPutOptions, returnPrevious: boolean): PutOperation | undefined {
     const { lease = NO_LEASE, ttlMs } = options;
-    if (ttlMs !== undefined && uncheckedStoreOf(this.#door).clusterVersion < SINCE.putUpdates) return undefined;
+    if (ttlMs !== undefined && uncheckedStoreOf(this.#executor).clusterVersion < SINCE.putUpdates) return undefined;
     const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
     const bytes = typeof value === 'string' ? Buffer.from(value) : value;
     return putOf(toKey('key', key), bytes, { lease, returnPrevious, ...update });
@@ -284,7 +284,7 @@ export class MemberBackend implements Backend {
   async #query(operation: TxnOperation, consistency: Consistency, call: CallOptions): Promise<TxnResult> {
     await this.#read(consistency, call);
     this.#checkRead?.(operation);
-    const response = this.#door.store().longQuery(operation);
+    const response = this.#executor.store().longQuery(operation);
     return 'walks' in response ? await longTxnResultOf(response, queryResultsMax()) : txnResultOf(response);
   }
 
@@ -295,8 +295,8 @@ export class MemberBackend implements Backend {
 
   #read(consistency: Consistency, call: CallOptions): Promise<undefined> {
     return this.#request(nothing, (done) => {
-      if (this.#retrier === undefined || consistency !== 'linearizable') this.#door.read(consistency, done);
-      else this.#retrier.read(this.#door, call, done);
+      if (this.#retrier === undefined || consistency !== 'linearizable') this.#executor.read(consistency, done);
+      else this.#retrier.read(this.#executor, call, done);
     });
   }
 
@@ -304,7 +304,7 @@ export class MemberBackend implements Backend {
     return bounded(this.clock, call, outcome, work);
   }
 
-  /** Turns one request to the door into a promise. */
+  /** Turns one request to the executor into a promise. */
   #request<Reply, Value>(
     convert: (response: Reply) => Value,
     begin: (done: (result: Result<Reply>) => void, resolve: (value: Promise<Value>) => void) => void,

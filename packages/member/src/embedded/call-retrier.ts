@@ -24,7 +24,7 @@ import { type Command, encodeCommand, type Response, withRequestId } from '@quor
 import { SINCE } from '@quorate/state-machine/model/features';
 import { storeError } from '../member/key-value.js';
 import { uncheckedStoreOf } from '../member/privileged-executor.js';
-import type { ServedDoor } from '../member/user-executor.js';
+import type { ServedExecutor } from '../member/user-executor.js';
 
 /** Milliseconds before the second retry. The pause doubles. */
 const PAUSE_MS = 10;
@@ -102,7 +102,7 @@ export class CallRetrier {
   }
 
   /** Calls `done` once a read of the local store is linearizable. */
-  read(door: ServedDoor, call: CallOptions, done: ReadDone): void {
+  read(executor: ServedExecutor, call: CallOptions, done: ReadDone): void {
     let last: Result<undefined>;
     const end = (): void => {
       attempts.end();
@@ -113,17 +113,29 @@ export class CallRetrier {
       if (attempts.isOver) return;
       last = result;
       if (result.ok || !TRANSIENT_CODES.has(result.code)) end();
-      else attempts.retry(() => door.read('linearizable', onResult));
+      else attempts.retry(() => executor.read('linearizable', onResult));
     };
-    door.read('linearizable', onResult);
+    executor.read('linearizable', onResult);
   }
 
-  execute(door: ServedDoor, command: Command, call: WriteCall, done: Done, long: LongListener | undefined): void {
-    if (this.#options.hasPeers() || this.#mustCatchUp(door)) this.#write(door, command, call, done, long);
-    else door.execute(command, done, long);
+  execute(
+    executor: ServedExecutor,
+    command: Command,
+    call: WriteCall,
+    done: Done,
+    long: LongListener | undefined,
+  ): void {
+    if (this.#options.hasPeers() || this.#mustCatchUp(executor)) this.#write(executor, command, call, done, long);
+    else executor.execute(command, done, long);
   }
 
-  #write(door: ServedDoor, command: Command, call: WriteCall, done: Done, long: LongListener | undefined): void {
+  #write(
+    executor: ServedExecutor,
+    command: Command,
+    call: WriteCall,
+    done: Done,
+    long: LongListener | undefined,
+  ): void {
     const bytes = encodeCommand(nodePlatform, command);
     let write: DeduplicatedWrite | undefined;
     let failureAtDeadline: Failure = outcomeUnknown;
@@ -142,7 +154,7 @@ export class CallRetrier {
 
     const onResult: Done = (result) => {
       if (attempts.isOver) return;
-      const decision = retryDecisionOf(attemptFailureOf(door, result, write?.isOutcomeUnknown === true), write);
+      const decision = retryDecisionOf(attemptFailureOf(executor, result, write?.isOutcomeUnknown === true), write);
       if (!result.ok && write?.isOutcomeUnknown !== true) failureAtDeadline = result;
       if (decision === 'resend') send();
       else if (decision === 'retry') attempts.retry(begin);
@@ -150,19 +162,19 @@ export class CallRetrier {
     };
 
     const begin = (): void => {
-      if (this.#mustCatchUp(door)) this.#catchUp(door, (read) => (read.ok ? send() : onResult(read)));
+      if (this.#mustCatchUp(executor)) this.#catchUp(executor, (read) => (read.ok ? send() : onResult(read)));
       else send();
     };
 
     const send = (): void => {
       if (attempts.isOver) return;
-      if (this.#usesRequestIds(door)) write ??= this.#requestIds.begin();
+      if (this.#usesRequestIds(executor)) write ??= this.#requestIds.begin();
       const requestId = write?.requestId;
       if (write?.isOutcomeUnknown !== true) call.onSend?.();
       failureAtDeadline = outcomeUnknown;
 
       // Each attempt needs bytes of its own, because the log keeps them.
-      door.put(requestId === undefined ? Buffer.from(bytes) : withRequestId(nodePlatform, bytes, requestId), {
+      executor.put(requestId === undefined ? Buffer.from(bytes) : withRequestId(nodePlatform, bytes, requestId), {
         put: (revision) => onResult({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
         done: onResult,
         long: long && ((response, resultsMax) => end(() => long(response, resultsMax))),
@@ -172,20 +184,20 @@ export class CallRetrier {
     begin();
   }
 
-  #usesRequestIds(door: ServedDoor): boolean {
-    return uncheckedStoreOf(door).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
+  #usesRequestIds(executor: ServedExecutor): boolean {
+    return uncheckedStoreOf(executor).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
   }
 
   /**
    * A member that has just started may not have applied the entries that add its peers and raise the cluster version.
    */
-  #mustCatchUp(door: ServedDoor): boolean {
-    return this.#awaitingCatchUp.length > 0 || (this.#options.isBehind() && !this.#usesRequestIds(door));
+  #mustCatchUp(executor: ServedExecutor): boolean {
+    return this.#awaitingCatchUp.length > 0 || (this.#options.isBehind() && !this.#usesRequestIds(executor));
   }
 
-  #catchUp(door: ServedDoor, done: ReadDone): void {
+  #catchUp(executor: ServedExecutor, done: ReadDone): void {
     if (this.#awaitingCatchUp.push(done) > 1) return;
-    door.read('linearizable', (result) => {
+    executor.read('linearizable', (result) => {
       for (const waiter of this.#awaitingCatchUp.splice(0)) waiter(result);
     });
   }
@@ -204,7 +216,7 @@ function retryDecisionOf(
 
 /** Returns undefined for a success. */
 function attemptFailureOf(
-  door: ServedDoor,
+  executor: ServedExecutor,
   result: Result<Response>,
   isOutcomeUnknown: boolean,
 ): AttemptFailure | undefined {
@@ -219,7 +231,10 @@ function attemptFailureOf(
   if (response.kind !== 'error') return undefined;
   if (response.isFinal === true) return { kind: 'final' };
   if (response.code === 'session-lost') {
-    return { kind: 'session-lost', openingMs: uncheckedStoreOf(door).deduplicator.newSessionStartMs(door.user) };
+    return {
+      kind: 'session-lost',
+      openingMs: uncheckedStoreOf(executor).deduplicator.newSessionStartMs(executor.user),
+    };
   }
   return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isTransient: false };
 }

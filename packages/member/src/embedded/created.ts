@@ -5,7 +5,7 @@
 
 import { failure, type Result, success } from '@quorate/replica';
 import { type PutOperation, rangeOf, type StateMachine } from '@quorate/state-machine';
-import { type ServedDoor, UserDoor } from '../member/user-executor.js';
+import { type ServedExecutor, UserExecutor } from '../member/user-executor.js';
 
 const REVISION_UNAVAILABLE = failure(
   'outcome-unknown',
@@ -17,8 +17,10 @@ const REVISION_UNAVAILABLE = failure(
  * Turns `returnPrevious` off. A put that would be denied stays unchanged, so that a missing read permission still
  * denies it.
  */
-export function withoutPrevious(door: ServedDoor, put: PutOperation): PutOperation {
-  return door instanceof UserDoor && door.refusalOf(put) !== undefined ? put : { ...put, returnPrevious: false };
+export function withoutPrevious(executor: ServedExecutor, put: PutOperation): PutOperation {
+  return executor instanceof UserExecutor && executor.refusalOf(put) !== undefined
+    ? put
+    : { ...put, returnPrevious: false };
 }
 
 export function hasCreated(store: StateMachine, key: string, revision: number): Result<boolean> {

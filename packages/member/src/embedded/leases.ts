@@ -1,7 +1,7 @@
 /** The lease requests of an in-process member. */
 import { type CallOptions, type LeaseCalls, StoreError, type TimeToLive } from '@quorate/api';
 import type { Command, Response } from '@quorate/state-machine';
-import type { MemberDoor } from '../member/interface/api.js';
+import type { MemberExecutor } from '../member/interface/api.js';
 import type { WriteCall } from './call-retrier.js';
 
 export interface LeaseDependencies {
@@ -11,7 +11,7 @@ export interface LeaseDependencies {
   catchUp(call: CallOptions): Promise<unknown>;
 }
 
-export function leaseCallsOf(deps: LeaseDependencies, door: MemberDoor, newLeaseId: () => bigint): LeaseCalls {
+export function leaseCallsOf(deps: LeaseDependencies, executor: MemberExecutor, newLeaseId: () => bigint): LeaseCalls {
   return {
     async grant(ttlSeconds, id, call, onSend) {
       const lease = id === 0n ? newLeaseId() : id;
@@ -29,9 +29,9 @@ export function leaseCallsOf(deps: LeaseDependencies, door: MemberDoor, newLease
 
     async timeToLive(id, call): Promise<TimeToLive> {
       await deps.catchUp(call);
-      const store = door.store();
+      const store = executor.store();
       const lease = store.lease(id);
-      const leftMs = lease === undefined ? 0 : lease.deadlineMs - door.timeMs();
+      const leftMs = lease === undefined ? 0 : lease.deadlineMs - executor.timeMs();
       // Report an expired lease as missing, even if the store has not deleted it yet.
       if (lease === undefined || leftMs <= 0) return { remainingSeconds: -1, grantedSeconds: 0, keys: [] };
       const keys = call.keys ? store.leaseKeys(id).map((key) => Buffer.from(key, 'latin1')) : [];
@@ -46,7 +46,7 @@ export function leaseCallsOf(deps: LeaseDependencies, door: MemberDoor, newLease
 
     async list(call) {
       await deps.catchUp(call);
-      return door
+      return executor
         .store()
         .leases()
         .map(({ lease }) => lease);

@@ -12,8 +12,8 @@ import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { type BareMember } from '../member/interface/api.js';
 import { promiseCallback } from '../member/interface/member-errors.js';
 import { boundsOf, expectResponse, toKey } from '../member/key-value.js';
-import { privilegedDoor, servedDoor } from '../member/privileged-executor.js';
-import { UserDoor } from '../member/user-executor.js';
+import { privilegedExecutor, servedExecutor } from '../member/privileged-executor.js';
+import { UserExecutor } from '../member/user-executor.js';
 import type { CallRetrier } from './call-retrier.js';
 import { kvThrough } from './kv-through.js';
 
@@ -49,9 +49,9 @@ export class MemberAuth {
 
   /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
-    const door = servedDoor(this.#member.door);
-    const options = { repeated: this.#retrier, haltError: () => door.haltError };
-    return kvThrough(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), options);
+    const executor = servedExecutor(this.#member.executor);
+    const options = { repeated: this.#retrier, haltError: () => executor.haltError };
+    return kvThrough(new UserExecutor(executor, { user: nameOf('user', user), revision: undefined }), options);
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
@@ -165,18 +165,18 @@ export class MemberAuth {
   }
 
   async #readAuthState(): Promise<AuthState> {
-    const door = servedDoor(this.#member.door);
+    const executor = servedExecutor(this.#member.executor);
     await new Promise<undefined>((resolve, reject) =>
-      door.read('linearizable', promiseCallback(resolve, reject, door)),
+      executor.read('linearizable', promiseCallback(resolve, reject, executor)),
     );
-    return door.rights().auth;
+    return executor.rights().auth;
   }
 
   async #change(change: AuthChange): Promise<void> {
-    const door = privilegedDoor(this.#member.door);
+    const executor = privilegedExecutor(this.#member.executor);
     const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
     const response = await new Promise<Response>((resolve, reject) =>
-      door.execute(command, promiseCallback(resolve, reject, servedDoor(this.#member.door))),
+      executor.execute(command, promiseCallback(resolve, reject, servedExecutor(this.#member.executor))),
     );
     expectResponse(response, 'auth');
   }

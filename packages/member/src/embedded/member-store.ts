@@ -13,11 +13,11 @@ import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import { saveSnapshot } from '../member/backup/save-snapshot.js';
-import type { BareMember, Cluster, Limits, Member, MemberDoor, ServedKv } from '../member/interface/api.js';
+import type { BareMember, Cluster, Limits, Member, MemberExecutor, ServedKv } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { callError, openError } from '../member/interface/member-errors.js';
 import type { MemberMetrics } from '../member/interface/metrics.js';
-import { privilegedDoor, servedDoor } from '../member/privileged-executor.js';
+import { privilegedExecutor, servedExecutor } from '../member/privileged-executor.js';
 import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { absolutePath } from '../member/start/open-directory.js';
@@ -50,7 +50,7 @@ export class MemberStore extends Store implements Member {
   /** Users and roles. */
   readonly auth: MemberAuth;
   /** The low-level interface, for servers that translate a protocol. @internal */
-  declare readonly door: MemberDoor;
+  declare readonly executor: MemberExecutor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
   /** True if this store has stopped by itself, and another has its directory open. @internal */
@@ -62,7 +62,7 @@ export class MemberStore extends Store implements Member {
 
   /** Use open() to create a MemberStore. */
   constructor(member: BareMember, options: MemberBackendOptions) {
-    const backend = new MemberBackend(privilegedDoor(member.door), options);
+    const backend = new MemberBackend(privilegedExecutor(member.executor), options);
     super(backend);
     this.#member = member;
     this.#options = options;
@@ -70,7 +70,7 @@ export class MemberStore extends Store implements Member {
     this.cluster = member.cluster;
     this.auth = new MemberAuth(member, options.repeated);
     // A log of the store must not show the member's insides.
-    Object.defineProperty(this, 'door', { value: member.door });
+    Object.defineProperty(this, 'executor', { value: member.executor });
     this.stopped = member.stopped;
 
     if (options.dir !== undefined) {
@@ -78,7 +78,7 @@ export class MemberStore extends Store implements Member {
       this.draining.addEventListener('abort', () => openDirectories.delete(options.dir));
     }
 
-    member.door.onStop(() => {
+    member.executor.onStop(() => {
       const error = options.haltError?.();
       const hasLeft = (error as StoreError | undefined)?.code === 'removed' && CheckedCluster.isLeaving(this.cluster);
       // A program that has called close(), or has removed its own member, has asked its tasks to end.
@@ -94,7 +94,7 @@ export class MemberStore extends Store implements Member {
   /** Returns an error if the member's files were moved or removed. @internal */
   findFileLoss?(): Error | undefined {
     const { dir } = this.#options;
-    const { fileLoss } = servedDoor(this.door);
+    const { fileLoss } = servedExecutor(this.executor);
     if (fileLoss !== undefined || dir === undefined) return fileLoss;
 
     // After a full disk has stopped the member, an operator may move the directory away, and no member notices.
@@ -103,11 +103,11 @@ export class MemberStore extends Store implements Member {
   }
 
   /** @internal */
-  servedKv(limits: Limits | undefined, callerDoor?: MemberDoor): ServedKv {
+  servedKv(limits: Limits | undefined, callerExecutor?: MemberExecutor): ServedKv {
     const { reads } = this.#backend;
-    if (callerDoor !== undefined) return servedKvThrough(callerDoor, { limits }, reads);
+    if (callerExecutor !== undefined) return servedKvThrough(callerExecutor, { limits }, reads);
     const { repeated, haltError } = this.#options;
-    return servedKvThrough(privilegedDoor(this.door), { limits, repeated, haltError }, reads);
+    return servedKvThrough(privilegedExecutor(this.executor), { limits, repeated, haltError }, reads);
   }
 
   /** Counters and gauges; cheap to read. */
@@ -122,9 +122,9 @@ export class MemberStore extends Store implements Member {
    */
   configure(options: LiveOptions): void {
     const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
-    const door = servedDoor(this.door);
-    if (door.configure === undefined) throw invalid('configure() is not supported on a standalone store');
-    door.configure(Object.fromEntries(given));
+    const executor = servedExecutor(this.executor);
+    if (executor.configure === undefined) throw invalid('configure() is not supported on a standalone store');
+    executor.configure(Object.fromEntries(given));
   }
 
   /**
@@ -141,7 +141,7 @@ export class MemberStore extends Store implements Member {
     await this.kv.range({ key: '\0', countOnly: true });
 
     // Saves take turns, or a slow earlier one could replace the file of a later one.
-    const saved = this.#lastSave.then(() => saveSnapshot(this.door, path, overwrite));
+    const saved = this.#lastSave.then(() => saveSnapshot(this.executor, path, overwrite));
     this.#lastSave = saved.catch(() => {});
     return await this.task(saved);
   }
@@ -190,18 +190,18 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     throw openError(error, signal);
   }
 
-  const door = servedDoor(member.door);
+  const executor = servedExecutor(member.executor);
   const repeated = new CallRetrier({
     clock: systemClock,
     timeoutMs: requestTimeoutMs,
-    hasPeers: () => door.hasPeers === true,
-    isBehind: () => door.behind !== undefined,
+    hasPeers: () => executor.hasPeers === true,
+    isBehind: () => executor.behind !== undefined,
   });
   return new MemberStore(member, {
     clock: systemClock,
     callTimeoutMs: requestTimeoutMs,
     repeated,
-    haltError: () => door.haltError,
+    haltError: () => executor.haltError,
     dir: absolutePath(given.dir),
   });
 }

@@ -20,7 +20,7 @@ import {
 } from '@quorate/api';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { Member } from '../member/interface/api.js';
-import { privilegedDoor } from '../member/privileged-executor.js';
+import { privilegedExecutor } from '../member/privileged-executor.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {
@@ -78,7 +78,7 @@ export class TestProcess implements Backend {
   #hasCrashed = false;
 
   constructor(
-    member: Pick<Member, 'door'>,
+    member: Pick<Member, 'executor'>,
     clock: ActivityClock,
     { name, random, network, hasQuota }: TestProcessOptions,
   ) {
@@ -97,7 +97,7 @@ export class TestProcess implements Backend {
 
     const newLeaseId = (): bigint => BigInt(Math.floor(random() * Number.MAX_SAFE_INTEGER)) | 1n;
     const afterForLease = clock.afterForLease?.bind(clock) ?? clock.after.bind(clock);
-    this.#backend = new MemberBackend(privilegedDoor(member.door), {
+    this.#backend = new MemberBackend(privilegedExecutor(member.executor), {
       // The backend gets no deadlines from this class, so all its timers are for leases.
       clock: { ...this.clock, after: this.#heldWhilePaused(afterForLease) },
       name,

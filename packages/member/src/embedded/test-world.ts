@@ -27,7 +27,7 @@ export interface TestStoreOptions extends TestNetwork {
 }
 
 export interface TestWorld {
-  readonly member: Pick<Member, 'door'>;
+  readonly member: Pick<Member, 'executor'>;
   readonly clock: ActivityClock;
   readonly random: () => number;
   readonly network: TestNetwork;

@@ -5,7 +5,7 @@
 import { type KeyRange, onAbort, StoreError, type WatchBatch, type WatchEvent, type WatchSettings } from '@quorate/api';
 import { ConvertedEvents, EVERY_KEY_FROM, type Watcher } from '@quorate/state-machine';
 import { invalid } from '@quorate/store/common';
-import { type MemberDoor } from '../member/interface/api.js';
+import { type MemberExecutor } from '../member/interface/api.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */
@@ -15,13 +15,13 @@ const CHANNEL_WAITING_MAX = 32;
 const NO_VALUE = new Uint8Array(0);
 
 export async function* watchOf(
-  door: MemberDoor,
+  executor: MemberExecutor,
   range: KeyRange,
   settings: WatchSettings,
 ): AsyncGenerator<WatchBatch, void, undefined> {
   const { startRevision, signal } = settings;
   const mailbox = new Mailbox(settings.isChannel === true ? CHANNEL_WAITING_MAX : WAITING_MAX);
-  const watcher = open(door, range, settings, mailbox);
+  const watcher = open(executor, range, settings, mailbox);
   onAbort(signal, () => {
     mailbox.end();
     watcher.close();
@@ -35,13 +35,13 @@ export async function* watchOf(
   }
 }
 
-function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbox: Mailbox): Watcher {
+function open(executor: MemberExecutor, range: KeyRange, settings: WatchSettings, mailbox: Mailbox): Watcher {
   const { startRevision, previous, noPut, noDelete, holdersMax, keysOnly, eventsMax = Infinity } = settings;
   const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
   if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
     throw invalid('the watch range is empty: `to` must be greater than `from`');
   }
-  if (!door.canWatch) throw new StoreError('busy', 'rejected', 'this member has reached its limit of watchers');
+  if (!executor.canWatch) throw new StoreError('busy', 'rejected', 'this member has reached its limit of watchers');
 
   const converted = new ConvertedEvents<WatchEvent>((event) => ({
     type: event.type,
@@ -53,7 +53,7 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
     mailbox.end(Object.assign(new StoreError('compacted', 'invalid', message), { compactRevision }));
   };
 
-  return door.watch(
+  return executor.watch(
     { key, rangeEnd, startRevision, previous, noPut, noDelete, ...(holdersMax !== undefined && { holdersMax }) },
     {
       prepare: (events) => events.length <= eventsMax && converted.prepare(events),

@@ -37,14 +37,14 @@ import {
   type BareMember,
   type Cluster,
   type Consistency,
-  type MemberDoor,
+  type MemberExecutor,
   type MemberStatus,
 } from './interface/api.js';
 import type { MemberMetrics } from './interface/metrics.js';
 import { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import type { TestQuota } from './test-quota.js';
-import type { ServedDoor } from './user-executor.js';
+import type { ServedExecutor } from './user-executor.js';
 
 export interface StandaloneOptions {
   readonly name?: string | undefined;
@@ -75,7 +75,7 @@ const EXPIRY_INTERVAL_MS = 500;
 export class Standalone implements BareMember {
   readonly cluster: Cluster;
   readonly stopped: Promise<Error | undefined>;
-  readonly door: MemberDoor;
+  readonly executor: MemberExecutor;
   /**
    * The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests
    * expect.
@@ -122,7 +122,7 @@ export class Standalone implements BareMember {
     // once.
     const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
     this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted }, limits);
-    this.door = this.#makeDoor();
+    this.executor = this.#makeExecutor();
     // A test's clock calls expire() itself.
     if (testNowMs === undefined) this.#expiry = setInterval(() => this.#expireAll(), EXPIRY_INTERVAL_MS).unref();
   }
@@ -271,7 +271,7 @@ export class Standalone implements BareMember {
     });
   }
 
-  #makeDoor(): ServedDoor & { instances(): string[] } {
+  #makeExecutor(): ServedExecutor & { instances(): string[] } {
     const store = this.#store;
     const watches = this.#watches;
     const respond = <T>(done: (result: Result<T>) => void, value: () => T): void =>

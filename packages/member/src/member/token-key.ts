@@ -3,14 +3,14 @@ import { randomBytes } from 'node:crypto';
 import { sleep } from '@quorate/io/node';
 import type { Replica } from '@quorate/replica';
 import { PROVISIONAL_KEY_BYTES, SYSTEM } from '@quorate/state-machine';
-import type { ReplicaDoor } from './executor.js';
+import type { ReplicaExecutor } from './executor.js';
 
 const KEY_BYTES = 32;
 
 /** Resolves once the key is replaced, or the member has ended. Only the leader proposes, so the key changes once. */
 export async function replaceProvisionalKey(
   replica: Replica,
-  door: ReplicaDoor,
+  executor: ReplicaExecutor,
   tickMs: number,
   ended: AbortSignal,
 ): Promise<void> {
@@ -20,7 +20,7 @@ export async function replaceProvisionalKey(
 
     if (replica.raft.role === 'leader') {
       const operation = { kind: 'auth', change: 'rotate-key', tokenKey: randomBytes(KEY_BYTES) } as const;
-      await new Promise((resolve) => door.execute({ operation, limits: undefined, author: SYSTEM }, resolve));
+      await new Promise((resolve) => executor.execute({ operation, limits: undefined, author: SYSTEM }, resolve));
     }
     await sleep(tickMs);
   }

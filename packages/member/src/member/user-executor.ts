@@ -1,7 +1,7 @@
 /**
- * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions, so that a service cannot forget
- * to check them. Every command carries the user's name. Every read takes the permissions and the data from the same
- * state of the store.
+ * Wraps a member's callback interface (MemberExecutor) to enforce one user's permissions, so that a service cannot
+ * forget to check them. Every command carries the user's name. Every read takes the permissions and the data from the
+ * same state of the store.
  *
  * While authentication is disabled, the wrapper costs one comparison per call.
  */
@@ -35,8 +35,8 @@ import {
   withAuthor,
 } from '@quorate/state-machine';
 import type { LiveOptions } from './arguments/live-options.js';
-import { type MemberDoor, type PutWaiter, type StoreReader, type StoreRights } from './interface/api.js';
-import { ForwardingDoor } from './interface/forwarding-executor.js';
+import { type MemberExecutor, type PutWaiter, type StoreReader, type StoreRights } from './interface/api.js';
+import { ForwardingExecutor } from './interface/forwarding-executor.js';
 import type { Reports } from './reports/reports.js';
 
 export interface Caller {
@@ -71,8 +71,8 @@ type Done = (result: Result<Response>) => void;
 
 export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 
-/** A member's door with the additions that Quorate's own servers use. */
-export interface ServedDoor extends MemberDoor {
+/** A member's executor with the additions that Quorate's own servers use. */
+export interface ServedExecutor extends MemberExecutor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
   /**
@@ -80,17 +80,17 @@ export interface ServedDoor extends MemberDoor {
    * permissions. @internal
    */
   readonly reports?: Reports | undefined;
-  /** The name of the door's user, in the store's encoding. @internal */
+  /** The name of the executor's user, in the store's encoding. @internal */
   readonly user?: string | undefined;
   /** The error of a member that has stopped without its files. It says how to get the data back. @internal */
   readonly fileLoss?: Error | undefined;
-  /** The error of a member that has stopped by itself, and awaits no repair. A user's door lacks it. @internal */
+  /** The error of a member that has stopped by itself, and awaits no repair. A user's executor lacks it. @internal */
   readonly haltError?: Error | undefined;
   /**
    * True once the member has stopped because it differs from the majority, if its next start will repair it. @internal
    */
   readonly awaitsRepair?: boolean | undefined;
-  /** Whether the cluster has other members. A user's door lacks this field. @internal */
+  /** Whether the cluster has other members. A user's executor lacks this field. @internal */
   readonly hasPeers?: boolean | undefined;
   /** Returns the ids of the members' data directories, as text. @internal */
   instances?(): string[] | undefined;
@@ -99,7 +99,7 @@ export interface ServedDoor extends MemberDoor {
   /** Whether the member has applied its own removal, and is about to stop. @internal */
   isRemoved?(): boolean | undefined;
   /**
-   * Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this
+   * Changes the options that `changes` has. An undefined value restores the default. A user's executor lacks this
    * method. @internal
    */
   configure?(changes: LiveOptions): void;
@@ -115,7 +115,7 @@ export interface ServedDoor extends MemberDoor {
   historyRoomOf?(revision: number): HistoryRoom | undefined;
   store(): ServedStore;
   /** `encode` selects another format than Quorate's. */
-  snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']>;
+  snapshot(encode?: StateEncoder): ReturnType<MemberExecutor['snapshot']>;
   /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;
   put(command: Uint8Array, waiter: LongWaiter): void;
@@ -137,23 +137,23 @@ function refused(code: AuthErrorCode): ErrorResponse {
   return { kind: 'error', code };
 }
 
-export class UserDoor extends ForwardingDoor implements ServedDoor {
-  readonly header: MemberDoor['header'];
-  readonly #door: ServedDoor;
+export class UserExecutor extends ForwardingExecutor implements ServedExecutor {
+  readonly header: MemberExecutor['header'];
+  readonly #executor: ServedExecutor;
   readonly #caller: Caller | undefined;
   readonly #isOwner: boolean;
   readonly #store: ServedStore;
   readonly #plainPut = new PlainPutReader(nodePlatform);
 
   /** `caller` is undefined for an anonymous caller, and SYSTEM for the process that owns the member. */
-  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined) {
-    super(() => door);
-    this.#door = door;
+  constructor(executor: ServedExecutor, caller: Caller | typeof SYSTEM | undefined) {
+    super(() => executor);
+    this.#executor = executor;
     this.#isOwner = caller === SYSTEM;
     this.#caller = caller === SYSTEM ? undefined : caller;
-    this.header = door.header;
+    this.header = executor.header;
     this.#store = authorizedStore(
-      door,
+      executor,
       (demand) => this.refusalOf(demand),
       () => (this.#areCredentialsStale ? undefined : this.#author),
     );
@@ -161,7 +161,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
 
   refusalOf(demand: AccessRequest, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     return (
-      this.#door.rights().refusalOf(this.#author, demand, ifCostly) ??
+      this.#executor.rights().refusalOf(this.#author, demand, ifCostly) ??
       (this.#areCredentialsStale ? 'auth-old' : undefined)
     );
   }
@@ -174,7 +174,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     const caller = this.#caller;
     const revision = caller?.revision ?? caller?.passwordRevision;
     if (caller === undefined || revision === undefined) return false;
-    const { isEnabled, users } = this.#door.rights().auth;
+    const { isEnabled, users } = this.#executor.rights().auth;
     return isEnabled && (revision < (users.get(caller.user)?.passwordRevision ?? 0) || this.hasOldKey);
   }
 
@@ -184,12 +184,12 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
    * @internal
    */
   get isOutdated(): boolean {
-    return this.#areCredentialsStale || (this.#author === undefined && this.#door.rights().auth.isEnabled);
+    return this.#areCredentialsStale || (this.#author === undefined && this.#executor.rights().auth.isEnabled);
   }
 
   /** Whether the key that signed the caller's token has been replaced. The caller may simply log in again. */
   get hasOldKey(): boolean {
-    const { tokenKey } = this.#door.rights().auth;
+    const { tokenKey } = this.#executor.rights().auth;
     const signedWith = this.#caller?.tokenKey ?? tokenKey;
     return signedWith !== tokenKey && Buffer.compare(signedWith, tokenKey) !== 0;
   }
@@ -199,30 +199,31 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
    * own check.
    */
   vouch(done: (result: Result<NamedAuthor>) => void): void {
-    this.#door.read('linearizable', (result) => {
+    this.#executor.read('linearizable', (result) => {
       const failure = failureToCatchUp(result);
       if (failure !== undefined) done(failure);
       else if (this.refusalOf({ kind: 'root' }) !== undefined) done(permissionDenied);
-      else done({ ok: true, value: { user: this.#caller?.user ?? '', revision: this.#door.rights().auth.revision } });
+      else
+        done({ ok: true, value: { user: this.#caller?.user ?? '', revision: this.#executor.rights().auth.revision } });
     });
   }
 
   /** Checks a stream's permission again, because users and roles may have changed since the caller authenticated. */
   stillMay(demand: AccessRequest): boolean {
-    const { auth } = this.#door.rights();
+    const { auth } = this.#executor.rights();
     const author = this.#caller === undefined ? this.#author : { user: this.#caller.user, revision: auth.revision };
-    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#areCredentialsStale;
+    return this.#executor.rights().refusalOf(author, demand) === undefined && !this.#areCredentialsStale;
   }
 
   get #author(): Author | undefined {
     const caller = this.#caller;
     if (caller === undefined) return this.#isOwner ? SYSTEM : undefined;
-    return { user: caller.user, revision: caller.revision ?? this.#door.rights().auth.revision };
+    return { user: caller.user, revision: caller.revision ?? this.#executor.rights().auth.revision };
   }
 
   execute(command: Command, done: Done, long?: LongListener): void {
-    if (!this.#isOwner && !this.#door.rights().auth.isEnabled) {
-      this.#door.execute(command, done, long);
+    if (!this.#isOwner && !this.#executor.rights().auth.isEnabled) {
+      this.#executor.execute(command, done, long);
       return;
     }
     // Encode now, because the caller may reuse the command's buffers after this call returns. The permission check may
@@ -240,11 +241,11 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       this.#propose(command, waiter, 1);
       return;
     }
-    const demand = this.#door.rights().auth.isEnabled ? this.#accessRequestIn(command) : undefined;
+    const demand = this.#executor.rights().auth.isEnabled ? this.#accessRequestIn(command) : undefined;
     if (demand === undefined) {
       // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the
       // store rejects the command as anonymous.
-      this.#door.put(command, waiter);
+      this.#executor.put(command, waiter);
       return;
     }
     this.#proposeIfPermitted(demand, command, waiter);
@@ -266,7 +267,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       this.#propose(command, waiter, 1);
       return;
     }
-    this.#door.read('linearizable', (result) => {
+    this.#executor.read('linearizable', (result) => {
       const code = this.refusalOf(demand, 'allowed');
       if (!result.ok && (demand.kind !== 'alarm' || failureToCatchUp(result) !== undefined)) waiter.done(result);
       else if (code === undefined) this.#propose(command, waiter, 1);
@@ -275,8 +276,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   #propose(command: Uint8Array, waiter: LongWaiter, proposals: number): void {
-    const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
-    this.#door.put(author === undefined ? command : withAuthor(nodePlatform, command, author), {
+    const author = this.#executor.rights().auth.isEnabled ? this.#author : undefined;
+    this.#executor.put(author === undefined ? command : withAuthor(nodePlatform, command, author), {
       put: (revision) => waiter.put(revision),
       long: waiter.long,
       done: (result) => {
@@ -295,25 +296,25 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   store(): ServedStore {
-    return this.#door.rights().auth.isEnabled ? this.#store : this.#door.store();
+    return this.#executor.rights().auth.isEnabled ? this.#store : this.#executor.store();
   }
 
   rights(): StoreRights {
-    return this.#door.rights();
+    return this.#executor.rights();
   }
 
-  read(...given: Parameters<MemberDoor['read']>): void {
-    this.#door.read(...given);
+  read(...given: Parameters<MemberExecutor['read']>): void {
+    this.#executor.read(...given);
   }
 
   /** Does not check permissions: the calling service must do so. See EtcdDependencies.refusalOf(). */
-  watch(...given: Parameters<MemberDoor['watch']>): ReturnType<MemberDoor['watch']> {
-    return this.#door.watch(...given);
+  watch(...given: Parameters<MemberExecutor['watch']>): ReturnType<MemberExecutor['watch']> {
+    return this.#executor.watch(...given);
   }
 
   /** @internal */
   get reports(): Reports | undefined {
-    return this.#door.reports;
+    return this.#executor.reports;
   }
 
   /** @internal */
@@ -321,25 +322,25 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     return this.#caller?.user;
   }
 
-  hash(...given: Parameters<MemberDoor['hash']>): void {
-    this.#door.hash(...given);
+  hash(...given: Parameters<MemberExecutor['hash']>): void {
+    this.#executor.hash(...given);
   }
 
   /** @internal */
   historyRoomOf(revision: number): HistoryRoom | undefined {
-    return this.#door.historyRoomOf?.(revision);
+    return this.#executor.historyRoomOf?.(revision);
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
-    return this.#door.onLeaderChange(listener);
+    return this.#executor.onLeaderChange(listener);
   }
 
   onStop(listener: () => void): () => void {
-    return this.#door.onStop(listener);
+    return this.#executor.onStop(listener);
   }
 
-  snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']> {
-    return this.#door.snapshot(encode);
+  snapshot(encode?: StateEncoder): ReturnType<MemberExecutor['snapshot']> {
+    return this.#executor.snapshot(encode);
   }
 }
 
@@ -349,7 +350,7 @@ function forbidden(): never {
 
 /** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */
 function authorizedStore(
-  door: ServedDoor,
+  executor: ServedExecutor,
   refusalOf: (demand: AccessRequest) => AuthErrorCode | undefined,
   author: () => Author | undefined,
 ): ServedStore {
@@ -364,52 +365,52 @@ function authorizedStore(
 
   return {
     get revision() {
-      return door.store().revision;
+      return executor.store().revision;
     },
     get dates() {
-      return door.store().dates;
+      return executor.store().dates;
     },
     get compactRevision() {
-      return door.store().compactRevision;
+      return executor.store().compactRevision;
     },
     get keyCount() {
-      return door.store().keyCount;
+      return executor.store().keyCount;
     },
     get bytes() {
-      return door.store().bytes;
+      return executor.store().bytes;
     },
     get historyBytes() {
-      return door.store().historyBytes;
+      return executor.store().historyBytes;
     },
     get streamBytes() {
-      return door.store().streamBytes;
+      return executor.store().streamBytes;
     },
     get slabBytes() {
-      return door.store().slabBytes;
+      return executor.store().slabBytes;
     },
     get timeMs() {
-      return door.store().timeMs;
+      return executor.store().timeMs;
     },
     get leaseCount() {
-      return door.store().leaseCount;
+      return executor.store().leaseCount;
     },
-    alarms: () => door.store().alarms(),
-    lease: (lease) => door.store().lease(lease),
-    leaseKeyCount: (lease) => door.store().leaseKeyCount(lease),
+    alarms: () => executor.store().alarms(),
+    lease: (lease) => executor.store().lease(lease),
+    leaseKeyCount: (lease) => executor.store().leaseKeyCount(lease),
     // Permissions for leases() and leaseKeys() are checked in permissions.ts when the response is built.
-    leases: () => door.store().leases(),
-    leaseKeys: (lease) => door.store().leaseKeys(lease),
-    nextLeaseDeadline: () => door.store().nextLeaseDeadline(),
+    leases: () => executor.store().leases(),
+    leaseKeys: (lease) => executor.store().leaseKeys(lease),
+    nextLeaseDeadline: () => executor.store().nextLeaseDeadline(),
     leasesDue: forbidden,
-    get: (key) => readable(key, () => door.store().get(key)),
-    changesOf: (key, changesMax) => readable(key, () => door.store().changesOf(key, changesMax)),
-    browse: () => door.store().browse().restrictTo(author()),
-    range: (operation) => authorized(operation, () => door.store().range(operation)),
-    rangeInSlices: (operation) => authorized(operation, () => door.store().rangeInSlices(operation)),
-    walkRange: (operation) => authorized(operation, () => door.store().walkRange(operation)),
-    query: (operation) => authorized(operation, () => door.store().query(operation)),
-    longQuery: (operation) => authorized(operation, () => door.store().longQuery(operation)),
-    hash: (revision) => door.store().hash(revision),
-    stateHash: () => door.store().stateHash(),
+    get: (key) => readable(key, () => executor.store().get(key)),
+    changesOf: (key, changesMax) => readable(key, () => executor.store().changesOf(key, changesMax)),
+    browse: () => executor.store().browse().restrictTo(author()),
+    range: (operation) => authorized(operation, () => executor.store().range(operation)),
+    rangeInSlices: (operation) => authorized(operation, () => executor.store().rangeInSlices(operation)),
+    walkRange: (operation) => authorized(operation, () => executor.store().walkRange(operation)),
+    query: (operation) => authorized(operation, () => executor.store().query(operation)),
+    longQuery: (operation) => authorized(operation, () => executor.store().longQuery(operation)),
+    hash: (revision) => executor.store().hash(revision),
+    stateHash: () => executor.store().stateHash(),
   };
 }

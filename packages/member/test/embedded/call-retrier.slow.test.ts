@@ -11,7 +11,7 @@ import { freePorts, waitUntil } from '@quorate/testkit';
 import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { VERSIONS } from '@quorate/transport/wire';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
-import { type LongWaiter, UserDoor } from '../../src/member/user-executor.js';
+import { type LongWaiter, UserExecutor } from '../../src/member/user-executor.js';
 
 /** Opens a cluster of two members. `start` opens one of them again. */
 async function pair(t: TestContext) {
@@ -43,7 +43,7 @@ test('calls wait for a leader until their deadline', async (t) => {
   const { store, other, start } = await pair(t);
   await other.close();
   // This read ends when the member begins to refuse requests.
-  await new Promise((resolve) => store.door.read('linearizable', resolve));
+  await new Promise((resolve) => store.executor.read('linearizable', resolve));
   const calls = Promise.all([
     store.kv.increment('count'),
     store.kv.get('a'),
@@ -72,17 +72,17 @@ test('writes on a member that is still catching up get request ids and keep thei
 
 test('after a lost response, put() is retried successfully and append() is not applied twice', async (t) => {
   const { store } = await pair(t);
-  const put = Reflect.get(UserDoor.prototype, 'put');
-  function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {
+  const put = Reflect.get(UserExecutor.prototype, 'put');
+  function losing(this: UserExecutor, command: Uint8Array, waiter: LongWaiter): void {
     const lose = (): void => waiter.done(outcomeUnknown);
     put.call(this, command, { put: lose, done: lose });
   }
   const { revision } = await store.kv.put('a', Buffer.alloc(100_000));
-  t.mock.method(UserDoor.prototype, 'put', losing, { times: 1 });
+  t.mock.method(UserExecutor.prototype, 'put', losing, { times: 1 });
   await assert.rejects(
     withFallback(store, {}, () => store.kv.append('a', 'b')),
     { kind: 'outcome-unknown' },
   );
-  t.mock.method(UserDoor.prototype, 'put', losing, { times: 1 });
+  t.mock.method(UserExecutor.prototype, 'put', losing, { times: 1 });
   assert.deepEqual(await store.kv.put('a', 'small'), { revision: revision + 2, created: false });
 });

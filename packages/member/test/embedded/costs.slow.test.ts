@@ -27,7 +27,7 @@ test('a put with a TTL does not use a transaction, and a read-only transaction d
 test("reads made for the HTTP API count in the member's metrics", async () => {
   const store = openStandalone();
   await store.kv.range({ countOnly: true });
-  await store.servedKv(undefined, store.door).get('a');
+  await store.servedKv(undefined, store.executor).get('a');
   assert.equal(store.metrics().ranges, 2);
   await store.close();
 });

@@ -40,7 +40,7 @@ test('a large range read neither blocks nor sees concurrent writes', async () =>
 test('a rangeInSlices() reader throws if next() is called after release()', async () => {
   const member = openStandalone();
   await member.kv.put('a', '1');
-  const slices = member.door.store().rangeInSlices(rangeOf('a', 'b'));
+  const slices = member.executor.store().rangeInSlices(rangeOf('a', 'b'));
   assert.ok(!('kind' in slices));
   slices.release();
   assert.throws(() => slices.next(), /has been released/);

@@ -6,8 +6,8 @@ import { type Clock, STORE_CLOSED, Store } from '@quorate/api';
 import { type Settings, VirtualCluster, type VirtualMember } from '@quorate/replica/virtual-cluster';
 import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
-import { ReplicaDoor } from '../../src/member/executor.js';
-import { privilegedDoor } from '../../src/member/privileged-executor.js';
+import { ReplicaExecutor } from '../../src/member/executor.js';
+import { privilegedExecutor } from '../../src/member/privileged-executor.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -57,10 +57,12 @@ class Program {
         return () => (isCancelled = true);
       },
     };
-    const door = new ReplicaDoor(replica, { clusterId: 1, memberId: 1, faulted: cluster.faulted });
+    const executor = new ReplicaExecutor(replica, { clusterId: 1, memberId: 1, faulted: cluster.faulted });
     const draws = cluster.random.stream('program');
     const random = (): number => draws.integer(2 ** 32) / 2 ** 32;
-    const store = new ClosableStore(new MemberBackend(privilegedDoor(door), { clock, random, isSimulated: true }));
+    const store = new ClosableStore(
+      new MemberBackend(privilegedExecutor(executor), { clock, random, isSimulated: true }),
+    );
     const shop = openShop(store, {
       lifetimeMs: HOUR_MS,
       ...this.#options,

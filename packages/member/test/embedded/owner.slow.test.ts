@@ -9,8 +9,8 @@ import { op } from '@quorate/api';
 import { nodePlatform } from '@quorate/io/node';
 import { type Command, encodeCommand, putOf } from '@quorate/state-machine';
 import { type MemberStore, open, openStandalone } from '../../src/embedded/member-store.js';
-import type { MemberDoor } from '../../src/index.js';
-import { privilegedDoor } from '../../src/serving.js';
+import type { MemberExecutor } from '../../src/index.js';
+import { privilegedExecutor } from '../../src/serving.js';
 
 const rootPassword = 'a good password';
 
@@ -34,12 +34,12 @@ async function standaloneWithUsers(t: TestContext): Promise<MemberStore> {
 }
 
 /**
- * Sends an encoded command through a door, and resolves with the kind of the response or the code of the
+ * Sends an encoded command through an executor, and resolves with the kind of the response or the code of the
  * refusal.
  */
-function putEncoded(door: MemberDoor, command: Command): Promise<string> {
+function putEncoded(executor: MemberExecutor, command: Command): Promise<string> {
   return new Promise((resolve) => {
-    door.put(encodeCommand(nodePlatform, command), {
+    executor.put(encodeCommand(nodePlatform, command), {
       put: () => resolve('put'),
       done: (result) => {
         const answer = result.ok ? result.value : result;
@@ -63,8 +63,8 @@ async function writeEverywhere(store: MemberStore, prefix: string): Promise<numb
     store.queue(`${prefix}queue`).add(1),
     store.lock(`${prefix}lock`, () => {}),
     store.leases.grant(60).then((lease) => lease.revoke()),
-    store.servedKv(undefined).execute(command('door')),
-    putEncoded(privilegedDoor(store.door), command('encoded')),
+    store.servedKv(undefined).execute(command('executor')),
+    putEncoded(privilegedExecutor(store.executor), command('encoded')),
   ]);
   return (await store.kv.range({ prefix, countOnly: true })).count;
 }
@@ -81,7 +81,7 @@ for (const [name, openStore] of [
       limits: undefined,
       author: { user: 'nobody', revision: (await store.auth.status()).revision },
     };
-    assert.equal(await putEncoded(store.door, borrowed), 'permission-denied');
+    assert.equal(await putEncoded(store.executor, borrowed), 'permission-denied');
   });
 }
 

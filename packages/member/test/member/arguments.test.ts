@@ -143,7 +143,7 @@ describe('member.cluster', () => {
 describe('restore()', () => {
   it('rejects invalid options and leaves the directory unchanged', async () => {
     const pieces: Uint8Array[] = [];
-    const snapshot = member.door.snapshot();
+    const snapshot = member.executor.snapshot();
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(new Uint8Array(piece));
     snapshot.release();
     const dir = folder();

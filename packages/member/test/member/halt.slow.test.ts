@@ -21,7 +21,7 @@ function optionsOf(name: string, electionMs = STEADY_ELECTION_MS): OpenOptions {
 
 /** Makes every command fail on this member. */
 function breakStore(member: Member): void {
-  Object.assign(member.door.store(), {
+  Object.assign(member.executor.store(), {
     apply: () => {
       throw new Error('the store is broken');
     },
@@ -190,7 +190,9 @@ describe('internal errors', () => {
     await assert.rejects(first.kv.create('a', 'b'), { outcome: 'unknown' });
     assert.ok((await first.stopped) instanceof StoreError);
     const [second] = others as readonly Member[] as [Member];
-    await waitUntil(() => second.door.hasLeader() && second.cluster.status().leaderId !== first.cluster.status().id);
+    await waitUntil(
+      () => second.executor.hasLeader() && second.cluster.status().leaderId !== first.cluster.status().id,
+    );
     await waitUntil(() => second.kv.put('c', 'd'), 'the next leader takes writes');
     assert.equal((await second.kv.get('a'))?.value.toString(), 'b');
     await Promise.all(others.map((member) => member.close({ timeoutMs: 1_000 })));

@@ -42,8 +42,8 @@ function rejecting(): Promise<never> {
   return Promise.reject(new Error('nobody there'));
 }
 
-function idsOf({ door }: Member): readonly string[] {
-  return (door as unknown as { instances(): string[] }).instances();
+function idsOf({ executor }: Member): readonly string[] {
+  return (executor as unknown as { instances(): string[] }).instances();
 }
 
 it('a watch can recognize a cluster whose members have all been replaced', async () => {

@@ -58,7 +58,7 @@ class Machines {
 }
 
 function backupOf(member: Member): Uint8Array {
-  const snapshot = member.door.snapshot();
+  const snapshot = member.executor.snapshot();
   const pieces: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
   snapshot.release();

@@ -83,8 +83,8 @@ function leasesIn(store: Pick<StateMachine, 'leases'>): string[] {
     .toSorted();
 }
 
-function leasesOf({ door }: Member): string[] {
-  return leasesIn(door.store());
+function leasesOf({ executor }: Member): string[] {
+  return leasesIn(executor.store());
 }
 
 /**
@@ -111,7 +111,7 @@ test('leases from version 0.3.0 stay unchanged until the cluster version is rais
       while (leasesOf(member).length > 3) await sleep(10);
       const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
       const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };
-      await new Promise((resolve) => member.door.execute(command, resolve));
+      await new Promise((resolve) => member.executor.execute(command, resolve));
       // The first snapshot that ends from now on may have begun before the grant.
       for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
@@ -168,7 +168,7 @@ test('data from version 0.5.0 opens intact, and only changes made after the upgr
         ['key false', 'leased true', 'logged false'],
       );
       assert.equal((await member.kv.get('key', { revision: 2 }))?.value.toString(), 'old');
-      const { dates } = member.door.store() as StateMachine;
+      const { dates } = member.executor.store() as StateMachine;
       assert.equal(dates.dateOf(8), undefined);
       assert.ok((dates.dateOf(revision) ?? 0) > startMs - 1000);
     } finally {

@@ -29,7 +29,7 @@ after(() => {
 
 /** Takes a snapshot of the member and returns all its chunks. */
 function save(member: Member): Uint8Array[] {
-  const snapshot = member.door.snapshot();
+  const snapshot = member.executor.snapshot();
   const pieces: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
   snapshot.release();
@@ -87,7 +87,7 @@ describe('snapshots', () => {
 
   it('a snapshot stays consistent during concurrent writes', async () => {
     await withFilled(async (member) => {
-      const snapshot = member.door.snapshot();
+      const snapshot = member.executor.snapshot();
       const pieces: Uint8Array[] = [];
       let n = 0;
       for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
@@ -110,7 +110,7 @@ describe('snapshots', () => {
       for (let at = 0; at < whole.length; at += 997) cut.push(whole.subarray(at, at + 997));
       const summary = await inspectSnapshot(cut);
       assert.deepEqual(summary, { ...plain, hasDigest: true, bytes: plain.bytes + 32 });
-      const hash = member.door.store().hash();
+      const hash = member.executor.store().hash();
       assert.equal(hash.kind === 'hash' && hash.hash, plain.hash);
     });
   });
@@ -175,7 +175,7 @@ describe('restore()', () => {
       assert.equal((await member.kv.range({ prefix: 'key' })).count, 299);
       assert.equal((await member.kv.get('key7'))?.value.toString(), 'value307');
       assert.equal((await member.kv.get('key7', { revision: 100 }))?.value.toString(), 'value7');
-      assert.equal(member.door.store().lease(9n)?.ttlSeconds, 600);
+      assert.equal(member.executor.store().lease(9n)?.ttlSeconds, 600);
       assert.equal((await member.kv.put('new', String(round))).revision, 402 + round);
       await member.close();
     }
@@ -211,11 +211,11 @@ describe('restore()', () => {
     const compacted = await new Promise<number>((resolve) => {
       const sink = { events: () => true, compacted: resolve };
       const range = { key: 'a', rangeEnd: '\0', startRevision: 300, previous: false, noPut: false, noDelete: false };
-      member.door.watch(range, sink);
+      member.executor.watch(range, sink);
     });
     assert.equal(compacted, 1_402);
     assert.equal((await member.kv.put('key7', 'x')).revision, 1_403);
-    (member.door.store() as StateMachine).checkInvariants();
+    (member.executor.store() as StateMachine).checkInvariants();
     await member.close();
   });
 
@@ -260,7 +260,8 @@ describe('restore()', () => {
         const ports = await freePorts(size);
         const members = ports.map((port, n) => ({ id: 11 + n, name: `node${n}`, peerAddress: `127.0.0.1:${port}` }));
         const opened: Member[] = [];
-        const keys = () => new Set(opened.map(({ door }) => Buffer.from(door.rights().auth.tokenKey).toString('hex')));
+        const keys = () =>
+          new Set(opened.map(({ executor }) => Buffer.from(executor.rights().auth.tokenKey).toString('hex')));
         try {
           for (const { name, peerAddress } of members) {
             const dir = folder();

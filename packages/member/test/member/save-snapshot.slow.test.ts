@@ -77,8 +77,8 @@ test('with `overwrite`, a snapshot replaces the earlier file with a complete bac
 test('an existing file is refused, also one that appears during the save', async (t) => {
   const { folder, file, start } = setUp(t);
   const store = await start('a');
-  const snapshot = store.door.snapshot.bind(store.door);
-  t.mock.method(store.door, 'snapshot', () => {
+  const snapshot = store.executor.snapshot.bind(store.executor);
+  t.mock.method(store.executor, 'snapshot', () => {
     writeFileSync(file, 'the only good backup');
     return snapshot();
   });
@@ -147,7 +147,7 @@ test('the later of two overlapping saves stays in the file, and close() waits fo
   const { folder, file, start } = setUp(t);
   const store = await start('a');
   for (let key = 0; key < 10; key += 1) await store.kv.put(String(key), randomBytes(1_000_000));
-  const snapshots = t.mock.method(store.door, 'snapshot');
+  const snapshots = t.mock.method(store.executor, 'snapshot');
 
   const earlier = store.saveSnapshot(file);
   await store.kv.compact((await store.kv.deleteRange({ from: '1' })).revision);

@@ -15,7 +15,7 @@ test('a single expiry scan revokes all expired leases', async (t) => {
   t.after(() => member.close());
   for (let lease = 1n; lease <= LEASES; lease++) {
     const operation = { kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 } as const;
-    member.door.execute({ operation, limits: undefined }, ({ ok }) => assert.ok(ok));
+    member.executor.execute({ operation, limits: undefined }, ({ ok }) => assert.ok(ok));
   }
   assert.equal(member.store().leaseCount, LEASES);
   nowMs = 2_000;

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { put } from '@quorate/testkit/common/store';
 import { openStandalone } from '../../src/embedded/member-store.js';
-import { privilegedDoor } from '../../src/member/privileged-executor.js';
+import { privilegedExecutor } from '../../src/member/privileged-executor.js';
 
 test('a standalone store applies a retried write only once', async (t) => {
   const store = openStandalone();
@@ -16,7 +16,7 @@ test('a standalone store applies a retried write only once', async (t) => {
   const command = { operation: put('key', 'value'), limits: undefined, requestId };
   for (const _ of [1, 2]) {
     await new Promise((resolve) => {
-      privilegedDoor(store.door).execute(command, resolve);
+      privilegedExecutor(store.executor).execute(command, resolve);
     });
   }
   assert.equal((await store.kv.get('key'))?.version, 1);

@@ -16,7 +16,7 @@ import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { QueryListener } from '@quorate/transport/tcp';
 import { SECTOR_MARKER } from '@quorate/wal';
 import { type Member, type MemberStore, open, type StaticMember, StoreError, staticIds } from '../../src/index.js';
-import type { ServedDoor } from '../../src/serving.js';
+import type { ServedExecutor } from '../../src/serving.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -244,12 +244,12 @@ describe('static clusters', () => {
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       const follower = members.find((member) => member.cluster.status().role === 'follower') as Member;
-      const door = follower.door as ServedDoor;
-      assert.equal(door.isRemoved?.(), false);
+      const executor = follower.executor as ServedExecutor;
+      assert.equal(executor.isRemoved?.(), false);
       await follower.cluster.remove(follower.cluster.status().id);
       await follower.stopped;
       // A member that learns of its removal only from refused connections stops as a voter.
-      assert.equal(door.isRemoved?.(), door.isLearner());
+      assert.equal(executor.isRemoved?.(), executor.isLearner());
     }));
 
   it('a static cluster can consist of a single member', () =>

@@ -1,7 +1,7 @@
 /** Writes new jobs, and finds out after a lost response whether this call has added them. */
 
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
-import { describeValue, textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8, describeValue } from '@quorate/store/arguments/values';
 import type { Condition, Operation, OperationResult, TxnResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -225,7 +225,7 @@ async function send(
 function tokenIn(jobKeys: readonly OperationResult[]): string | undefined {
   const [queued, failed, done] = jobKeys.map(firstKeyValueOf);
   const stored = queued ?? failed;
-  return stored === undefined ? done && textOf(done.value) : unparsedJobIn(stored.value)?.token;
+  return stored === undefined ? done && decodeUtf8(done.value) : unparsedJobIn(stored.value)?.token;
 }
 
 function unknownOutcomeError([job, another]: readonly PreparedJob[], cause: StoreError): StoreError {

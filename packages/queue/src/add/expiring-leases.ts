@@ -1,6 +1,6 @@
 /** Leases that expire by the wall clock. A granted lease would not count down while the store is closed. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
 import type { Condition } from '@quorate/store/backend/backend';
 import { op } from '@quorate/store/backend/operations';
@@ -16,7 +16,7 @@ export async function expiringLease(
   ttlMs: number,
   conditions: readonly Condition[] = [],
 ): Promise<bigint> {
-  const { results } = await commit(store, conditions, [op.put(key, '', { ttlMs }), op.get(key)]);
+  const { results } = await commitWithReserve(store, conditions, [op.put(key, '', { ttlMs }), op.get(key)]);
   return firstKeyValueOf(results[1])?.lease ?? 0n;
 }
 

@@ -1,6 +1,6 @@
 /** Collects the writes that commit together with a job's completion. */
 
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, Operation } from '@quorate/store/backend/backend';
 import { checkedCondition, checkedOperation } from '@quorate/store/backend/operations';
 import { invalid } from '@quorate/store/common/errors';
@@ -52,7 +52,7 @@ export class CompletionWrites implements Completion {
     const keys = this.operations.flatMap(
       ({ requestPut, requestDeleteRange }) => (requestPut ?? requestDeleteRange)?.key ?? [],
     );
-    const sorted = keys.map((key) => textOf(key)).toSorted();
+    const sorted = keys.map((key) => decodeUtf8(key)).toSorted();
     return sorted.find((key, at) => key === sorted[at + 1]);
   }
 
@@ -68,6 +68,6 @@ export class CompletionWrites implements Completion {
 
 /** Whether the operation puts `key`, or any key if that is undefined. */
 function hasPut({ requestPut, requestTxn }: Operation, key?: string): boolean {
-  if (requestPut !== undefined) return key === undefined || key === (requestPut.key && textOf(requestPut.key));
+  if (requestPut !== undefined) return key === undefined || key === (requestPut.key && decodeUtf8(requestPut.key));
   return [...(requestTxn?.success ?? []), ...(requestTxn?.failure ?? [])].some((nested) => hasPut(nested, key));
 }

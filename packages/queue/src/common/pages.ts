@@ -9,7 +9,7 @@
 
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { prefixRange } from '@quorate/store/arguments/selection';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue, RangeResult } from '@quorate/store/backend/backend';
 import { Extension } from '@quorate/store/backend/extension';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -90,7 +90,7 @@ export class PageReader {
 
     for (let [key, limit] = [range.key, MARKERS_PER_READ_MIN]; ; ) {
       const { keyValues, more } = await this.#reader.range({ ...range, key, limit });
-      const names = keyValues.map((marker) => this.#keys.parse(textOf(marker.key)));
+      const names = keyValues.map((marker) => this.#keys.parse(decodeUtf8(marker.key)));
       const seen = new Set(names.map((name) => name?.priority ?? 0));
       for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
       if (found.length > 2 * this.#size) found = cut();
@@ -186,7 +186,7 @@ export class PageReader {
   async #lowerBetween(minModRevision: number, maxModRevision: number): Promise<ReadonlySet<string | undefined>> {
     const range = prefixRange(octets(`${this.#keys.priorities}-`));
     const { keyValues } = await this.#reader.range({ ...range, minModRevision, maxModRevision });
-    return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
+    return new Set(keyValues.map(({ key }) => this.#keys.parse(decodeUtf8(key))?.id));
   }
 
   async #sortInStore(

@@ -3,7 +3,7 @@
  * key. It only informs people, so a queue also works for a user who may not write it.
  */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { CALL_OPTION_CHECKS, type CallOptions } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
@@ -50,7 +50,7 @@ export async function register(store: BasicStore, name: string, call: CallOption
     // prepare() may run inside store.transact(). This write must not be reported as a mistaken call outside the
     // transaction.
     await runOutsideTransactionScope(() =>
-      commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call),
+      commitWithReserve(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call),
     );
   } catch (error) {
     if (error instanceof StoreError && error.kind === 'denied') lately.untilMs = nowMs + RETRY_AFTER_DENIAL_MS;

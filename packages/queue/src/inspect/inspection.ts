@@ -2,7 +2,7 @@
 
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { prefixRange } from '@quorate/store/arguments/selection';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
 import { BasicStore } from '@quorate/store/basic-store';
 import { shareDeadline } from '@quorate/store/common/bounds';
@@ -219,7 +219,7 @@ async function describeJob<Type>(
   // A stored `postponed` marker can be older than its job's last failure, and then says nothing. An import writes the
   // marker before the job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
-  const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
+  const error = isPostponed ? truncateText(decodeUtf8(postponed.value)) : errorOf(job);
 
   // The delay of a parent also ends for a check of its parts, which may have to wait for a worker.
   const waitsForParts =
@@ -230,7 +230,7 @@ async function describeJob<Type>(
             .when(haveEnded(keys, id, 0, parts))
             .commit(call)
         ).succeeded
-      : state === 'delayed' && textOf((delay as KeyValue).value) === WAITS_FOR_PARTS;
+      : state === 'delayed' && decodeUtf8((delay as KeyValue).value) === WAITS_FOR_PARTS;
 
   const optional = {
     group,
@@ -241,8 +241,8 @@ async function describeJob<Type>(
     doneAt,
     addedAt,
     failedAt,
-    dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
-    process: state === 'running' ? truncateText(textOf((claim as KeyValue).value)) : undefined,
+    dueAt: state === 'delayed' ? Number(decodeUtf8((delay as KeyValue).value)) || undefined : undefined,
+    process: state === 'running' ? truncateText(decodeUtf8((claim as KeyValue).value)) : undefined,
     plannedAt,
     parts,
     waitsForParts: waitsForParts || undefined,

@@ -5,7 +5,7 @@
 import { backoffMs } from '@quorate/common/backoff';
 import { isHistoryGap, isTransient, retryUntilAborted } from '@quorate/recipes/common/retry';
 import { onAbort } from '@quorate/runtime/on-abort';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { linkSignals } from '@quorate/store/common/signals';
 import type { QueueKeys } from '../common/keys.js';
@@ -113,7 +113,7 @@ class JobEndWatcher {
         noPut: true,
         signal: controller.signal,
       });
-      for await (const { keyValue } of deletions) this.#wake(textOf(keyValue.key));
+      for await (const { keyValue } of deletions) this.#wake(decodeUtf8(keyValue.key));
     } finally {
       stopTimer();
       controller.end();

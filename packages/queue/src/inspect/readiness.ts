@@ -15,7 +15,7 @@
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { type KeyRange, prefixRange } from '@quorate/store/arguments/selection';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue, RangeResult } from '@quorate/store/backend/backend';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { shareDeadline } from '@quorate/store/common/bounds';
@@ -159,7 +159,7 @@ async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Pr
     return { ...own[0], keyValues, count: own.reduce((sum, { count }) => sum + count, 0) };
   }) as unknown as [RangeResult, ...RangeResult[]];
 
-  const idOf = ({ key }: KeyValue, at: number): string => textOf(key).slice(prefixes[at]?.length);
+  const idOf = ({ key }: KeyValue, at: number): string => decodeUtf8(key).slice(prefixes[at]?.length);
   const held = new Set(others.flatMap(({ keyValues }, at) => keyValues.map((one) => idOf(one, at + 1))));
   const unseen = others.reduce((sum, { count, keyValues }) => sum + count - keyValues.length, 0);
   const ready = jobs.keyValues
@@ -214,7 +214,7 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
     ])) as [RangeResult];
     let groupPrefix: string | undefined;
     for (const position of keyValues) {
-      groupPrefix = keys.groupPrefixIn(textOf(position.key));
+      groupPrefix = keys.groupPrefixIn(decodeUtf8(position.key));
       if (groupPrefix !== undefined && groups.get(groupPrefix)?.push(position) === undefined) {
         groups.set(groupPrefix, [position]);
       }
@@ -225,12 +225,13 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
   }
 
   const firsts = [...groups].flatMap(([groupPrefix, positions]) => {
-    if (textOf((positions[0] as KeyValue).key) === groupPrefix) return [];
+    if (decodeUtf8((positions[0] as KeyValue).key) === groupPrefix) return [];
     const [{ key, modRevision }] = positions.toSorted(
-      (one, other) => one.modRevision - other.modRevision || Number(textOf(one.value)) - Number(textOf(other.value)),
+      (one, other) =>
+        one.modRevision - other.modRevision || Number(decodeUtf8(one.value)) - Number(decodeUtf8(other.value)),
     ) as [KeyValue];
     return {
-      id: textOf(key).slice(groupPrefix.length),
+      id: decodeUtf8(key).slice(groupPrefix.length),
       revision: modRevision,
       line: { prefix: groupPrefix, places: positions },
     };

@@ -12,7 +12,7 @@
  *   counts from the time at which the job was due.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
 import { StoreError } from '@quorate/store/common/errors';
 import { octets } from '@quorate/store/common/octets';
@@ -70,7 +70,7 @@ export async function readySince(
 
   // If the store records no time for revisions, as with etcd, the times come from the queue's own keys.
   const [delay] = (await readBefore(reader, keys.of('delays', id), revision)) ?? [];
-  if (delay !== undefined) return Number(textOf(delay.value)) || reader.nowMs;
+  if (delay !== undefined) return Number(decodeUtf8(delay.value)) || reader.nowMs;
   const later = sampled.filter(({ createRevision }) => createRevision >= revision);
   const [next] = later.toSorted((one, other) => one.createRevision - other.createRevision);
   if (next !== undefined) return (await addedAtOf(reader, next)) ?? reader.nowMs;
@@ -111,7 +111,7 @@ async function groupLockRevisionOf(reader: QueueReader, id: string): Promise<num
  */
 async function addedAtOf(reader: QueueReader, { key, createRevision }: KeyValue): Promise<number | undefined> {
   const { keys } = reader;
-  const id = textOf(key).slice(keys.of('jobs', '').length);
+  const id = decodeUtf8(key).slice(keys.of('jobs', '').length);
   const [failed] = (await readBefore(reader, keys.of('failed', id), createRevision)) ?? [];
   return failed === undefined ? (await storedOf(reader, keys.of('jobs', id)))?.addedAt : undefined;
 }

@@ -1,6 +1,6 @@
 /** Reads the repeats of a queue (repeats.ts). */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { jobIn, type QueueKeys, REPEAT_IDS } from '../common/keys.js';
@@ -40,7 +40,7 @@ export async function listRepeats<Type>(
 ): Promise<readonly Repeat<Type>[]> {
   const [prefix, paused] = [keys.behind(REPEAT_IDS), new Set<string>()];
   for await (const { key } of store.kv.scan({ prefix, keysOnly: true, ...call })) {
-    paused.add(textOf(key).slice(prefix.length));
+    paused.add(decodeUtf8(key).slice(prefix.length));
   }
   const repeats: Repeat<Type>[] = [];
   for await (const found of store.kv.scan({ prefix: keys.of('jobs', REPEAT_IDS), ...call })) {
@@ -53,6 +53,6 @@ export async function listRepeats<Type>(
 /** Returns the repeat in a job's key, or undefined if the key holds none. */
 function repeatIn<Type>(keys: QueueKeys, { key, value }: KeyValue): Repeat<Type> | undefined {
   const job = jobIn(value);
-  const id = textOf(key).slice(keys.of('jobs', REPEAT_IDS).length);
+  const id = decodeUtf8(key).slice(keys.of('jobs', REPEAT_IDS).length);
   return job?.repeat && ({ id, value: job.value, ...job.repeat } as Repeat<Type>);
 }

@@ -8,7 +8,7 @@
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { prefixRange } from '@quorate/store/arguments/selection';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import { Extension } from '@quorate/store/backend/extension';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { octets } from '@quorate/store/common/octets';
@@ -108,7 +108,7 @@ export class WaitingFront {
     for (let { key } = all; groups.size <= GROUPS_SHARE * this.#limit; ) {
       const { keyValues, more } = await this.#reader.range({ ...all, key, limit: READ_KEYS });
       for (const found of keyValues) {
-        const groupPrefix = this.#keys.groupPrefixIn(textOf(found.key));
+        const groupPrefix = this.#keys.groupPrefixIn(decodeUtf8(found.key));
         if (groupPrefix !== undefined) groups.add(groupPrefix);
       }
 
@@ -135,7 +135,7 @@ export class WaitingFront {
       const unlessUnder = [...skipped, ...lower].map(octets);
       const { keyValues, more } =
         (await filter.use(() => this.#reader.range({ ...sorted, unlessUnder }))) ?? (await this.#reader.range(sorted));
-      for (const { key } of keyValues) ids.add(textOf(key).slice(prefix.length));
+      for (const { key } of keyValues) ids.add(decodeUtf8(key).slice(prefix.length));
 
       if (more) return { ids, bounds: [{ priority, round: 0, revision: keyValues.at(-1)?.modRevision ?? 0 }] };
       // The list of priorities ends at the limit, too.

@@ -1,6 +1,6 @@
 /** The order of a listing of waiting jobs: by priority, and within a priority round-robin across the groups. */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { type KeyState, type QueueKeys, stateOf } from '../common/keys.js';
 import { Backlog } from '../dispatch/backlog.js';
@@ -81,7 +81,7 @@ export async function allWaitingOf(
 
   const states = others.flatMap(({ keyValues }) => keyValues.map(stateOf));
   const members = groups.keyValues.flatMap((found) => {
-    const groupPrefix = keys.groupPrefixIn(textOf(found.key));
+    const groupPrefix = keys.groupPrefixIn(decodeUtf8(found.key));
     return groupPrefix === undefined ? [] : memberOf(groupPrefix, found);
   });
   return orderWaiting(keys, states, members).jobs;

@@ -3,7 +3,7 @@
  * so these reads look through a *window*: a limited number of keys, in the order of their ids.
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { decodeStrictUtf8 } from '@quorate/store/common/records';
 import { type QueueKeys, REPEAT_IDS, rangeAfter } from '../common/keys.js';
@@ -36,7 +36,7 @@ export async function windowOf(store: BasicStore, keys: QueueKeys, options: Wind
     });
 
     const lastKey = more ? keyValues.at(-1)?.key : undefined;
-    const end = lastKey && textOf(lastKey).slice(prefix.length);
+    const end = lastKey && decodeUtf8(lastKey).slice(prefix.length);
     // A key that is not UTF-8 is no job, and its text may sort before it. The same window must not follow for ever.
     const isPast = end !== undefined && Buffer.compare(Buffer.from(end), Buffer.from(after ?? '')) > 0;
     return { jobs, next: isPast ? end : undefined };

@@ -4,7 +4,7 @@
  * condition that its span is still empty.
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, KeyValue, Operation, RangeResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -79,7 +79,7 @@ export async function readBatch(reader: QueueReader, ids: readonly string[], sel
   const names = ids.map((id) => record + id);
   const [span]: readonly (RangeResult | undefined)[] =
     recordCount === ids.length ? await reader.read([{ ...rangeOf(record), limit: ids.length, keysOnly }]) : [];
-  const isSpan = span?.count === ids.length && span.keyValues.every(({ key }, at) => textOf(key) === names[at]);
+  const isSpan = span?.count === ids.length && span.keyValues.every(({ key }, at) => decodeUtf8(key) === names[at]);
   let records: readonly (KeyValue | undefined)[] = isSpan ? span.keyValues : await reader.get(names, { keysOnly });
 
   for (const prefix of exits.filter((one) => inUse.has(one))) {

@@ -8,7 +8,7 @@
  * Only an import keeps the order of ungrouped jobs, and no copy that of failed ones. Jobs that come back follow those
  * that their group still has.
  */
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Operation } from '@quorate/store/backend/backend';
 import { op } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -140,8 +140,8 @@ export async function listQueuesOf(
 ): Promise<void> {
   const names = new Set<string>();
   for (const { key, value } of written) {
-    const marks = [...textOf(key).matchAll(/\/(?:jobs|failed)(?=\/)/g)];
-    const name = textOf(key).slice(0, marks.at(-1)?.index ?? 0);
+    const marks = [...decodeUtf8(key).matchAll(/\/(?:jobs|failed)(?=\/)/g)];
+    const name = decodeUtf8(key).slice(0, marks.at(-1)?.index ?? 0);
     const job = name === '' || names.has(name) ? undefined : unparsedJobIn(value);
     if (job !== undefined && (marks.length === 1 || (job.randomId && job.plannedAt === undefined))) names.add(name);
   }

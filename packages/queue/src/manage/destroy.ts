@@ -1,9 +1,9 @@
 /** Deletes a whole queue, unless that would also delete another queue or a program's own keys. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { describeValue, textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8, describeValue } from '@quorate/store/arguments/values';
 import type { Condition, KeyValue, Operation, OperationResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -24,7 +24,7 @@ const JOB: KeyShape = {
 };
 /** A claim, a delay or a remembered id. Each expires, and none holds a JSON object. */
 const EXPIRING: KeyShape = {
-  matches: ({ lease, value }) => lease !== 0n && !textOf(value).startsWith('{'),
+  matches: ({ lease, value }) => lease !== 0n && !decodeUtf8(value).startsWith('{'),
   conditions: (prefix) => [when.lease({ prefix }, '!=', 0n), when.value({ prefix }, '<', '{')],
 };
 const SHAPES = [
@@ -59,11 +59,11 @@ export async function destroyQueue(store: BasicStore, keys: QueueKeys, remaining
   // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
   deletions.push(op.delete({ from: keys.internalPrefix, to: keys.workers }));
   try {
-    await commit(store, [], [...deletions, unregisterOperation(store, keys.name)], [], remaining());
+    await commitWithReserve(store, [], [...deletions, unregisterOperation(store, keys.name)], [], remaining());
   } catch (error) {
     // A user may have the permissions for the queue's own keys, but not for the list of queues.
     if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
-    await commit(store, [], deletions, [], remaining());
+    await commitWithReserve(store, [], deletions, [], remaining());
   }
 }
 
@@ -80,11 +80,11 @@ async function inspect(
   });
   const read = async (more: readonly Operation[]): Promise<readonly OperationResult[]> => {
     try {
-      return (await commit(store, [], [...more, ...tests], [], remaining())).results;
+      return (await commitWithReserve(store, [], [...more, ...tests], [], remaining())).results;
     } catch (error) {
       // One request may compare about a million keys. The keys of a longer queue are read instead.
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-      return (await commit(store, [], more, [], remaining())).results;
+      return (await commitWithReserve(store, [], more, [], remaining())).results;
     }
   };
 
@@ -115,7 +115,7 @@ async function foreignKeyOf(
       if (first === undefined || (test.succeeded && matches(first))) continue;
     }
     for await (const found of store.kv.scan({ prefix: keys.of(kind, ''), ...remaining() })) {
-      if (!matches(found)) return textOf(found.key);
+      if (!matches(found)) return decodeUtf8(found.key);
     }
   }
   return undefined;

@@ -3,7 +3,7 @@
  * counts as a delay only if it expires and has a job.
  */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { prefixRange } from '@quorate/store/arguments/selection';
 import { Extension } from '@quorate/store/backend/extension';
@@ -42,7 +42,7 @@ export async function promoteBatch(
   if (checkedRevision !== undefined && !mayHoldRepeats) {
     const span = spanOf(keys.of('delays', ''), ids);
     const compare = [when.lease(span, '!=', 0n), when.modRevision(span, '<', checkedRevision + 1)];
-    const [result] = (await commit(store, compare, [op.delete(span)], [], remaining())).results;
+    const [result] = (await commitWithReserve(store, compare, [op.delete(span)], [], remaining())).results;
     if (result?.kind === 'delete') return { taken: ids.length, changed: result.deleted };
   }
 
@@ -50,6 +50,6 @@ export async function promoteBatch(
     const delay = keys.of('delays', id);
     return op.txn([when.exists(keys.of('jobs', id)), when.lease(delay, '!=', 0n)], [op.delete(delay)], []);
   });
-  const { results } = await commit(store, [], deletions, [], remaining());
+  const { results } = await commitWithReserve(store, [], deletions, [], remaining());
   return { taken: deletions.length, changed: results.filter((one) => one.kind === 'txn' && one.succeeded).length };
 }

@@ -1,6 +1,6 @@
 /** Puts failed jobs back into the queue. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -42,6 +42,6 @@ export async function retryBatch(
   }
 
   const compare = jobs.map(({ found }) => when.modRevision(found.key, '=', found.modRevision));
-  const { succeeded } = await commit(store, compare, operations, [], remaining());
+  const { succeeded } = await commitWithReserve(store, compare, operations, [], remaining());
   return succeeded ? { taken, changed: jobs.length } : undefined;
 }

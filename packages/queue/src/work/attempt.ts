@@ -6,7 +6,7 @@
 
 import { backoffMs } from '@quorate/common/backoff';
 import { messageWithCauses, stackWithCauses } from '@quorate/recipes/common/error-text';
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { callHook } from '@quorate/recipes/common/retry';
 import { describeValue } from '@quorate/store/arguments/values';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -122,7 +122,7 @@ export class Attempt<Type> {
     const [{ store, queue, claims }, parent] = [this.#worker, link.queue];
     if (await claims.writer.parts.mayWrite(new QueueKeys(parent), this.claim.lease.signal)) {
       const awaiting = link.isRetried && [awaitAgainOperation(link, { id: this.claim.id, queue: queue.keys.name })];
-      if (awaiting) await claims.writer.withRetries(this.#leaseSignal, () => commit(store, [], awaiting));
+      if (awaiting) await claims.writer.withRetries(this.#leaseSignal, () => commitWithReserve(store, [], awaiting));
       return true;
     }
     const reason = `the job is a part of a job in ${parent}, so its worker needs READ and WRITE on ${parent}/`;
@@ -146,7 +146,7 @@ export class Attempt<Type> {
       await this.#recordFailure(new JobError("the keys of the job's parts have been deleted", { retry: false }));
     } else if (isPending) {
       // A user may run a job without a permission on the queues of its parts. The next check then tries again.
-      await commit(store, [], endLostPartOperations(keys, id, parts), [], call).catch(() => {});
+      await commitWithReserve(store, [], endLostPartOperations(keys, id, parts), [], call).catch(() => {});
       await claims.releasing.putBack(claim, [waitAgainOperation(keys, id, count)]);
     } else if (missing !== undefined) {
       const end = missing.state === 'failed' ? `has failed: ${missing.error}` : 'was removed';

@@ -1,8 +1,8 @@
 /** Claims jobs for a worker, and recovers the claims whose responses were lost. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import { op } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
 import { withIdleTimeout } from '@quorate/store/common/progress';
@@ -34,7 +34,7 @@ export class Claims {
     const keys = this.#keys;
     const names = [keys.of('jobs', id), keys.of('claims', id), keys.marker('alone', id), keys.marker('shared', id)];
     const gets = names.map((name) => op.get(name));
-    const read = await this.writer.withRetries(lease.signal, () => commit(this.#store, [], gets));
+    const read = await this.writer.withRetries(lease.signal, () => commitWithReserve(this.#store, [], gets));
     const [job, claim, alone, shared] = read?.results.map(firstKeyValueOf) ?? [];
     if (job === undefined || claim?.lease !== lease.id) return undefined;
     const revision = claim.createRevision;
@@ -52,7 +52,7 @@ export class Claims {
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
     const read = await this.writer.withRetries(signal, () => this.#store.kv.range(withIdleTimeout({ prefix, signal })));
     for (const found of read?.keyValues ?? []) {
-      const id = textOf(found.key).slice(prefix.length);
+      const id = decodeUtf8(found.key).slice(prefix.length);
       const claim = found.lease === lease.id && !known.has(id) && (await this.recover(id, lease));
       if (claim) await this.releasing.release(claim);
     }
@@ -61,7 +61,7 @@ export class Claims {
   /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
   async take(choice: ChosenJob, signal: AbortSignal): Promise<Claim | undefined> {
     const taken = await this.writer.withRetries(signal, () =>
-      this.writer.trackUnknownClaim(commit(this.#store, [], [this.writer.operations.take(choice)])),
+      this.writer.trackUnknownClaim(commitWithReserve(this.#store, [], [this.writer.operations.take(choice)])),
     );
     return taken && claimIn(choice, taken.revision, taken.results[0]);
   }

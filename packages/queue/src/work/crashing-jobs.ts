@@ -6,7 +6,7 @@
  * process drain for each job.
  */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { retryUntilAborted } from '@quorate/recipes/common/retry';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -85,12 +85,12 @@ export class CrashingJobs {
   #lock(id: string, lease: Lease): () => void {
     const store = this.#store;
     const [key, owner] = [this.#keys.clearing(id), String(lease.id)];
-    const locking = commit(store, [when.absent(key)], [op.put(key, owner, { lease: lease.id })]).then(
+    const locking = commitWithReserve(store, [when.absent(key)], [op.put(key, owner, { lease: lease.id })]).then(
       ({ succeeded }) => succeeded,
       () => true,
     );
     void locking.then((mayHold) => mayHold || this.#backOff(id));
-    const unlock = (): Promise<unknown> => commit(store, [when.value(key, '=', owner)], [op.delete(key)]);
+    const unlock = (): Promise<unknown> => commitWithReserve(store, [when.value(key, '=', owner)], [op.delete(key)]);
     // A key that cannot be deleted ends with the lease.
     return () =>
       void locking.then((mayHold) => mayHold && retryUntilAborted(store, lease.signal, unlock)).catch(() => {});

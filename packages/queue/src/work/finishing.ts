@@ -1,6 +1,6 @@
 /** Records the jobs whose handlers have returned. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { isRetryable, isStoreFull } from '@quorate/recipes/common/retry';
 import type { TxnResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
@@ -69,7 +69,7 @@ export class Finishing {
     const write = async (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#operations.finish({ ...done, resultRecord: undefined }, lease);
       if (!this.#writer.expectsPostponed) {
-        const plain = await commit(
+        const plain = await commitWithReserve(
           this.#store,
           [this.#operations.isHeld(claim), when.absent(this.#operations.postponedKey(claim))],
           finishing,
@@ -79,7 +79,7 @@ export class Finishing {
       }
 
       const all = [...finishing, op.delete(this.#operations.postponedKey(claim))];
-      return await commit(this.#store, [this.#operations.isHeld(claim)], all, [
+      return await commitWithReserve(this.#store, [this.#operations.isHeld(claim)], all, [
         op.txn(this.#operations.isUntouched(claim), all),
       ]);
     };
@@ -106,7 +106,9 @@ export class Finishing {
         const isGrowing = mayNeedSpace || takesSpace({ ...done, resultRecord });
         return this.#writer.write(compare, success, isGrowing).catch((error: unknown) => {
           if (!isStoreFull(error) || mayNeedSpace || resultRecord || done.partEnd === undefined) throw error;
-          return this.#writer.parts.writeIntoReserve(done.partEnd, error, () => commit(this.#store, compare, success));
+          return this.#writer.parts.writeIntoReserve(done.partEnd, error, () =>
+            commitWithReserve(this.#store, compare, success),
+          );
         });
       });
     };

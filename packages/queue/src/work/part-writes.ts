@@ -1,6 +1,6 @@
 /** The steps that a worker takes only for a part or a parent (parts.ts), around the write of the job's result. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { usageOf } from '@quorate/recipes/common/usage';
 import type { Condition, Operation, TxnResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
@@ -40,7 +40,7 @@ export class PartWrites {
     const deletions = names.map((name) => op.delete(name));
     const known =
       this.#writableQueues.get(keys.name) ??
-      this.#withRetries(signal, () => commit(this.#store, never, deletions)).then(
+      this.#withRetries(signal, () => commitWithReserve(this.#store, never, deletions)).then(
         () => true,
         (error: unknown) => {
           this.#writableQueues.delete(keys.name);

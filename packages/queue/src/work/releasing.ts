@@ -1,6 +1,6 @@
 /** Ends the claims of jobs that are not done: they have failed, are postponed, or have not started. */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { Operation } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -72,7 +72,7 @@ export class Releasing {
     this.#writer.excused.add(claim);
     const deletion = op.delete(this.#keys.marker(claim.runMode, claim.id));
     await this.#writer.withRetries(this.#store.closed, () =>
-      commit(this.#store, [this.#operations.isHeld(claim)], [deletion]),
+      commitWithReserve(this.#store, [this.#operations.isHeld(claim)], [deletion]),
     );
   }
 

@@ -8,7 +8,7 @@
  * one time hold up no urgent job.
  */
 
-import { commit } from '@quorate/recipes/common/reserve';
+import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
 import { warn } from '@quorate/recipes/common/retry';
 import type * as Cron from '@quorate/recipes/cron/cron';
@@ -192,7 +192,7 @@ export async function pauseRepeat(
 ): Promise<boolean> {
   const id = REPEAT_IDS + name;
   const writes = [op.put(keys.behind(id), ''), op.delete(keys.of('delays', id)), ...unclaimOperations(keys, id)];
-  return (await commit(store, [when.exists(keys.of('jobs', id))], writes, [], call)).succeeded;
+  return (await commitWithReserve(store, [when.exists(keys.of('jobs', id))], writes, [], call)).succeeded;
 }
 
 /** Unblocks a repeat, and skips the times that have passed. */
@@ -217,7 +217,8 @@ export async function resumeRepeat(
         ? endOperations(keys, id, stored)
         : [...writeOperations(store, keys, id, stored, plan), ...waitOperations(store, keys, id, plan, timeAfter)];
     const isUnchanged = when.modRevision(found.key, '=', found.modRevision);
-    if ((await commit(store, [isUnchanged], [op.delete(pause.key), ...writes], [], remaining())).succeeded) return true;
+    if ((await commitWithReserve(store, [isUnchanged], [op.delete(pause.key), ...writes], [], remaining())).succeeded)
+      return true;
   }
 }
 

@@ -1,6 +1,6 @@
 /** A worker's lease, which all its claims share, and the key that shows the worker to people. */
 
-import { commit, leasesWithReserve } from '@quorate/recipes/common/reserve';
+import { commitWithReserve, leasesWithReserve } from '@quorate/recipes/common/reserve';
 import { onAbort } from '@quorate/runtime/on-abort';
 import { op } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -66,7 +66,9 @@ export class WorkerLease {
         // The previous release's remove() needs `endsKeptTurns`, or it frees a group's lock while the job still runs.
         const record = JSON.stringify({ ...this.#worker, rateLimit: queue.rateLimit, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
-        await claims.writer.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
+        await claims.writer.withRetries(held.signal, () =>
+          commitWithReserve(store, [], [put], [], { signal: held.signal }),
+        );
 
         this.#usableLease = lease;
         onLease(lease, held.signal);

@@ -5,7 +5,7 @@
  * [E11]. Watches report the put, but no read ever sees the key. So a channel leaves nothing behind, and no export, undo
  * or restore can bring a message back. The value holds one or more messages, each as `LENGTH:BYTES`.
  */
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Operation } from '@quorate/store/backend/backend';
 import { op } from '@quorate/store/backend/operations';
 import { invalid } from '@quorate/store/common/errors';
@@ -32,7 +32,7 @@ export function publishingRequest(packets: readonly Packet[]): Record<'success' 
 
 /** Returns the channel's name, or undefined for an ordinary key. */
 export function channelOf(key: Uint8Array): string | undefined {
-  const text = textOf(key);
+  const text = decodeUtf8(key);
   const end = text.lastIndexOf(KEY_INFIX);
   return end > 0 ? text.slice(0, end) : undefined;
 }

@@ -12,7 +12,7 @@ import { grantingFromReserve, retryOnNoSpace } from '@quorate/store/writes/no-sp
 const BACKGROUND_CALL: CallOptions = withIdleTimeout({});
 
 /** Commits a transaction. If the store is full, retries with its reserved space. */
-export function commit(
+export function commitWithReserve(
   store: BasicStore,
   compare: readonly Condition[],
   success: readonly Operation[],

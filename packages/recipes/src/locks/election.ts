@@ -7,7 +7,7 @@
 import { CALL_OPTION_CHECKS } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { StoreError } from '@quorate/store/common/errors';
@@ -156,7 +156,7 @@ async function* observeLeaders(
       if (!isFirst && isSameWrite(first, last)) continue;
       isFirst = false;
       last = first;
-      yield first && { name: textOf(first.value), key: textOf(first.key), revision: first.createRevision };
+      yield first && { name: decodeUtf8(first.value), key: decodeUtf8(first.key), revision: first.createRevision };
     }
     deadline.throwIfMissed();
   } finally {

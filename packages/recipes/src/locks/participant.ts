@@ -2,7 +2,7 @@
  * The value of a key in a lock, a semaphore or a barrier, which shows operators who waits for what. No recipe depends
  * on it: etcd's clients leave the value empty, and an election candidate's value is its name.
  */
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { BasicStore } from '@quorate/store/basic-store';
 
 export interface Participant {
@@ -27,7 +27,7 @@ export function encodeParticipant(store: BasicStore, kind: Participant['kind'], 
 export function parseParticipant(value: Uint8Array): Participant | undefined {
   if (value.length === 0 || value.length > VALUE_BYTES_MAX) return undefined;
   try {
-    const { kind, count, process, askedAt } = JSON.parse(textOf(value)) as Participant;
+    const { kind, count, process, askedAt } = JSON.parse(decodeUtf8(value)) as Participant;
     const hasCount = kind === 'lock' ? count === undefined : Number.isInteger(count);
     const isValid = KINDS.includes(kind) && hasCount && typeof process === 'string' && typeof askedAt === 'number';
     return isValid ? { kind, count, process, askedAt } : undefined;

@@ -15,7 +15,7 @@ import { CALL_OPTION_CHECKS } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { type KeyRange, prefixRange } from '@quorate/store/arguments/selection';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
 import { when } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -79,7 +79,7 @@ export async function abandon(store: BasicStore, hold: Pick<Hold, 'release'>): P
 export function queueOf(name: string, keyValues: Iterable<KeyValue>): readonly KeyValue[] {
   return Array.from(keyValues)
     .filter(({ key, lease }) => {
-      const digits = textOf(key).slice(name.length + 1);
+      const digits = decodeUtf8(key).slice(name.length + 1);
       return lease !== 0n && /^[0-9a-f]{1,16}$/.test(digits) && BigInt(`0x${digits}`) === lease;
     })
     .toSorted((one, other) => one.createRevision - other.createRevision);
@@ -316,7 +316,7 @@ async function waitForNotification(
       const [event] = events;
       if (event === undefined) continue;
       const { key, version } = event.keyValue;
-      if (event.type !== 'put' || textOf(key) !== entry.key) return false;
+      if (event.type !== 'put' || decodeUtf8(key) !== entry.key) return false;
 
       // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an
       // ordinary watch.
@@ -372,7 +372,7 @@ async function readEntriesAhead(
     // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
     const request = { ...queueRangeOf(entry.name), ...newestFirst, limit };
     const { keyValues, more, revision } = await BasicStore.backendOf(store).range(request, { signal });
-    const keys = queueOf(entry.name, keyValues).map(({ key }) => textOf(key));
+    const keys = queueOf(entry.name, keyValues).map(({ key }) => decodeUtf8(key));
     const before = keys.indexOf(entry.key);
     if (more && before < count) continue;
     return { ahead: before === -1 ? undefined : keys.slice(Math.max(0, before - count), before), revision };

@@ -4,7 +4,7 @@
  */
 import { areSeparateLimits, periodPrefix } from '@quorate/proto/updates';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, KeyValue } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -79,17 +79,17 @@ async function readWindow(
 
 /** The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN. */
 function slotNumberOf(prefix: string, { key }: KeyValue): number {
-  return Number(textOf(key).slice(prefix.length));
+  return Number(decodeUtf8(key).slice(prefix.length));
 }
 
 function slotsAmong(keyValues: readonly KeyValue[], prefix: string): SlidingWindow['slots'] {
   return keyValues
     .map((found) => ({ ...found, number: slotNumberOf(prefix, found) }))
-    .filter(({ key, number }) => number >= 0 && textOf(key).startsWith(prefix));
+    .filter(({ key, number }) => number >= 0 && decodeUtf8(key).startsWith(prefix));
 }
 
 function periodOf({ value }: KeyValue): number {
-  return Number(textOf(value));
+  return Number(decodeUtf8(value));
 }
 
 function whenUnchanged({ key, value }: KeyValue): Condition {

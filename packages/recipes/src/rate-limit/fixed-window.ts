@@ -8,7 +8,7 @@
  * reset. The key only has to outlive the last process that still uses it.
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import { isOutOfBounds } from '@quorate/store/backend/bounded-increments';
 import { op } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -135,7 +135,7 @@ export class FixedWindows {
     const remaining = new Map<WindowCheck, number>();
     for (const [at, own] of [...windows.values()].entries()) {
       const result = results[at];
-      let used = Number(result?.kind === 'put' && result.value ? textOf(result.value) : Number.NaN) - own.length;
+      let used = Number(result?.kind === 'put' && result.value ? decodeUtf8(result.value) : Number.NaN) - own.length;
       for (const check of own) remaining.set(check, check.count - ++used);
     }
     return remaining;
@@ -145,7 +145,7 @@ export class FixedWindows {
   async #wouldAllow(checks: readonly WindowCheck[], call: Bounds): Promise<readonly boolean[]> {
     const keys = [...new Set(checks.map(({ key }) => key))];
     const found = await this.#store.kv.getMany(keys, call);
-    const used = new Map(keys.map((key, at) => [key, Number(found[at] ? textOf(found[at].value) : 0)]));
+    const used = new Map(keys.map((key, at) => [key, Number(found[at] ? decodeUtf8(found[at].value) : 0)]));
     return checks.map(({ key, count }) => {
       const before = used.get(key) ?? 0;
       if (before >= count) return false;

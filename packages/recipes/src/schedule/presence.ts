@@ -8,7 +8,7 @@ import type { BasicStore } from '@quorate/store/basic-store';
 import { StoreError } from '@quorate/store/common/errors';
 import { linkSignals } from '@quorate/store/common/signals';
 import type { Lease } from '@quorate/store/leases/leases';
-import { commit, leasesWithReserve } from '../common/reserve.js';
+import { commitWithReserve, leasesWithReserve } from '../common/reserve.js';
 import { isRetryable, retryUntilAborted } from '../common/retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
@@ -34,7 +34,7 @@ export async function publishPresence(
       op.put(`${keys.processes}${lease.id.toString(16)}`, value, { lease: lease.id }),
       op.put(keys.settings, JSON.stringify({ ...settings, since })),
     ];
-    await retryUntilAborted(store, held, () => commit(store, [], puts, [], { signal: held }), isRetryable);
+    await retryUntilAborted(store, held, () => commitWithReserve(store, [], puts, [], { signal: held }), isRetryable);
     await new Promise<void>((resolve) => void onAbort(held, resolve));
   };
 

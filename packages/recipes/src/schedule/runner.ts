@@ -1,7 +1,7 @@
 /** One attempt at a run: takes the lock, calls the function, and records the result. */
 import { pluralize } from '@quorate/common/plural';
 import { onAbort } from '@quorate/runtime/on-abort';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, Operation } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -13,7 +13,7 @@ import { RUN_TRACING } from '@quorate/store/common/tracing';
 import type { Lease } from '@quorate/store/leases/leases';
 import { messageWithCauses } from '../common/error-text.js';
 import { type FollowedChange, keyIdOf } from '../common/follow.js';
-import { commit } from '../common/reserve.js';
+import { commitWithReserve } from '../common/reserve.js';
 import { firstKeyValueOf } from '../common/results.js';
 import { isRetryable, retryUntilAborted } from '../common/retry.js';
 import type { MissedRun } from './missed-runs.js';
@@ -144,7 +144,8 @@ export class Runner {
     const writes = [op.put(key, store.processName, { lease: lease.id }), op.put(keys.begun, JSON.stringify(begun))];
     if (begun.triggered && begun.attempt === 1) writes.push(op.delete(keys.trigger));
     // The failure branch finds the key of an earlier try whose response was lost.
-    const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
+    const take = (): ReturnType<typeof commitWithReserve> =>
+      commitWithReserve(store, state.unchanged, writes, [op.get(key)], { signal });
     const result = await retryUntilAborted(store, signal, take, isRetryable);
     // The transaction may have been applied although its process was told to stop.
     if (result === undefined && stopping.aborted) await this.#refundAttempt(begun, lease);
@@ -219,7 +220,7 @@ export class Runner {
   async #refundAttempt(begun: BegunRun, { signal }: Lease): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
-    await commit(
+    await commitWithReserve(
       store,
       [when.exists(begun.key), when.exists(keys.begun)],
       [put],
@@ -271,13 +272,13 @@ export class Runner {
     const listeners = [signal, interrupted].map((one) => onAbort(one, startTimer));
 
     // The failure branch finds the record of an earlier try whose response was lost.
-    const write = (): ReturnType<typeof commit> =>
-      commit(store, conditions, writes, [op.get(keys.runs)], withIdleTimeout({ signal: cancel.signal }));
+    const write = (): ReturnType<typeof commitWithReserve> =>
+      commitWithReserve(store, conditions, writes, [op.get(keys.runs)], withIdleTimeout({ signal: cancel.signal }));
     const done = await retryUntilAborted(store, signal, write, isRetryable).finally(() => {
       for (const stop of [...listeners, stopTimer]) stop?.();
     });
     const stored = firstKeyValueOf(done?.results[0]);
-    return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
+    return done?.succeeded === true || (stored !== undefined && decodeUtf8(stored.value) === runs);
   }
 
   /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
@@ -285,7 +286,8 @@ export class Runner {
     const { store, name, onError, stopping: signal } = this.#participant;
     const runs = encodeRunHistory({ ...toStartedRun(begun), error: CRASHED_MESSAGE }, state);
     const writes = this.#endRunWrites(state, begun, runs);
-    const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
+    const record = (): ReturnType<typeof commitWithReserve> =>
+      commitWithReserve(store, state.unchanged, writes, [], { signal });
     if ((await retryUntilAborted(store, signal, record, isRetryable))?.succeeded !== true) return;
     onError(
       noticeOf(`schedule ${name} abandoned a run after ${pluralize(begun.attempt, 'attempt')}: ${CRASHED_MESSAGE}`),

@@ -3,7 +3,7 @@
 import { CALL_OPTION_CHECKS, type CallOptions } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import { op, when } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
 import { shareDeadline } from '@quorate/store/common/bounds';
@@ -11,7 +11,7 @@ import { StoreError } from '@quorate/store/common/errors';
 import { withFallback } from '@quorate/store/common/fallback';
 import { truncateText } from '@quorate/store/common/records';
 import { addCallerStacks } from '@quorate/store/common/stacks';
-import { commit } from '../common/reserve.js';
+import { commitWithReserve } from '../common/reserve.js';
 import {
   type EndedRun,
   handledUntilMs,
@@ -109,7 +109,7 @@ export class Schedule {
       missedAt: dueAt !== undefined && dueAt < nowMs ? dueAt : undefined,
       triggeredAt,
       running:
-        holder && ((state.isRunInProgress ? begun : undefined) ?? { process: truncateText(textOf(holder.value)) }),
+        holder && ((state.isRunInProgress ? begun : undefined) ?? { process: truncateText(decodeUtf8(holder.value)) }),
       interrupted: state.isRunInProgress ? undefined : begun,
       problem: problemOf(badKeys) ?? (typeof times === 'string' ? times : undefined),
     };
@@ -143,7 +143,7 @@ export class Schedule {
     const [store, { paused, resumed }] = [this.#store, this.#keys];
     const writes = [op.delete(paused), op.put(resumed, String(store.clock.dateMs()))];
     await withFallback(BasicStore.backendOf(store), call, (bounds) =>
-      commit(store, [when.exists(paused)], writes, [], bounds),
+      commitWithReserve(store, [when.exists(paused)], writes, [], bounds),
     );
   }
 
@@ -158,7 +158,7 @@ export class Schedule {
 
     for (;;) {
       const { holder, processes, unchanged } = await readScheduleState(store, keys, remaining(), true);
-      const process = holder === undefined ? processes[0]?.process : truncateText(textOf(holder.value));
+      const process = holder === undefined ? processes[0]?.process : truncateText(decodeUtf8(holder.value));
       if (process !== undefined) {
         throw new StoreError(
           'conflict',
@@ -167,18 +167,19 @@ export class Schedule {
         );
       }
 
-      if ((await commit(store, unchanged, deletions, [], remaining())).succeeded) return;
+      if ((await commitWithReserve(store, unchanged, deletions, [], remaining())).succeeded) return;
     }
   }
 
   async #put(key: string, value: string, call: CallOptions): Promise<boolean> {
-    return (await commit(this.#store, [when.exists(this.#keys.settings)], [op.put(key, value)], [], call)).succeeded;
+    return (await commitWithReserve(this.#store, [when.exists(this.#keys.settings)], [op.put(key, value)], [], call))
+      .succeeded;
   }
 }
 
 function problemOf([first, ...others]: readonly Uint8Array[]): string | undefined {
   const more = others.length === 0 ? '' : ` (the same applies to ${others.length} more of the schedule's keys)`;
-  return first && `the value of ${truncateText(textOf(first))} is too large or is not a schedule record${more}`;
+  return first && `the value of ${truncateText(decodeUtf8(first))} is too large or is not a schedule record${more}`;
 }
 
 async function timesAfter(

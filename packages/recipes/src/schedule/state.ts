@@ -16,7 +16,7 @@
  *     .schedule/processes/<lease>   the settings of a process that takes part; ends with the process
  */
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, KeyValue } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
@@ -201,7 +201,7 @@ export async function readScheduleState(
   };
 
   const [holder] = queueOf(keys.lock, found[0] ?? []);
-  const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
+  const lastMs = last === undefined ? Number.NaN : Date.parse(decodeUtf8(last.value));
   const begun = read(begunKey, parseBegunRun);
   const settings = read(settingsKey, parseSettings);
 
@@ -214,7 +214,7 @@ export async function readScheduleState(
     isLastMsEndTime: last?.modRevision === runsKey?.modRevision,
     holder,
     begun: begun && !hasEnded(begun, last?.version ?? 0, lastMs) ? begun : undefined,
-    isRunInProgress: holder !== undefined && textOf(holder.key) === begun?.key,
+    isRunInProgress: holder !== undefined && decodeUtf8(holder.key) === begun?.key,
     runs: read(runsKey, parseRuns) ?? [],
     triggeredAt: read(trigger, timeOf),
     paused: paused !== undefined,

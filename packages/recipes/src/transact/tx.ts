@@ -14,7 +14,7 @@ import {
   type SelectionOptions,
 } from '@quorate/store/arguments/selection';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { type Bytes, textOf } from '@quorate/store/arguments/values';
+import { type Bytes, decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue, Operation } from '@quorate/store/backend/backend';
 import {
   checkedOperation,
@@ -172,7 +172,7 @@ export class Tx {
       checkLifetime(settings);
       if (this.#updatingKeyId === keyIdOf(typed.key)) {
         throw invalid(
-          `tx.update() of ${textOf(typed.key)} was called inside its own callback and would deadlock: return the new value instead`,
+          `tx.update() of ${decodeUtf8(typed.key)} was called inside its own callback and would deadlock: return the new value instead`,
         );
       }
 
@@ -240,7 +240,7 @@ export class Tx {
 
     if (this.#writes.seenBy({ key })[0] !== own) {
       const advice = 'await the update first, or use tx.update() for both';
-      throw invalid(`${textOf(key)} was written during its tx.update(), so one write would be lost: ${advice}`);
+      throw invalid(`${decodeUtf8(key)} was written during its tx.update(), so one write would be lost: ${advice}`);
     }
 
     const mayExpire = found !== undefined && (own !== undefined || found.lease !== 0n);
@@ -256,7 +256,7 @@ export class Tx {
     const encoded =
       encoding instanceof Promise
         ? await encoding.catch((cause: unknown) => {
-            throw invalid(`the value for ${textOf(typed.key)} is invalid: ${messageOf(cause)}`, cause);
+            throw invalid(`the value for ${decodeUtf8(typed.key)} is invalid: ${messageOf(cause)}`, cause);
           })
         : encoding;
     return checks.bytes('value', encoded);

@@ -1,7 +1,7 @@
 /** The writes of one run of a transaction's function. They stay in this process until the commit. */
 import { toOwnedBytes } from '@quorate/store/arguments/checks';
 import { contains, isOneKey, type KeySpan, overlaps, spanOf } from '@quorate/store/arguments/key-order';
-import { textOf } from '@quorate/store/arguments/values';
+import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Condition, KeyValue, Operation } from '@quorate/store/backend/backend';
 import { isIncrement } from '@quorate/store/backend/bounded-increments';
 import { mergeIncrements, op, type PutSettings, putOf } from '@quorate/store/backend/operations';
@@ -31,7 +31,7 @@ export class WriteSet {
     if (this.#isChangedByOperation(spanOf(write))) throw mixedWriteError(write.key);
     const earlier = write.settings?.keepLease === true ? this.#writes.get(id) : undefined;
     if (earlier !== undefined && earlier.value === undefined) {
-      throw invalid(`keepLease requires an existing key, but this transaction deleted ${textOf(write.key)}`);
+      throw invalid(`keepLease requires an existing key, but this transaction deleted ${decodeUtf8(write.key)}`);
     }
     this.#writes.set(id, earlier?.settings === undefined ? write : { ...write, settings: earlier.settings });
   }
@@ -56,7 +56,7 @@ export class WriteSet {
     if (!this.#isChangedByOperation(span)) return this.#writesIn(span);
     const cause = 'it is changed by a tx.do() operation, which does not run until the commit';
     throw invalid(
-      `${textOf(read.key)} cannot be read: ${cause}. Read the key before calling tx.do(), or use tx.put() instead`,
+      `${decodeUtf8(read.key)} cannot be read: ${cause}. Read the key before calling tx.do(), or use tx.put() instead`,
     );
   }
 
@@ -112,5 +112,5 @@ function conditionsOf({ requestTxn }: Operation): readonly Condition[] {
 }
 
 function mixedWriteError(key: Uint8Array): Error {
-  return invalid(`cannot use tx.do() together with tx.put() or tx.delete() on the same key: ${textOf(key)}`);
+  return invalid(`cannot use tx.do() together with tx.put() or tx.delete() on the same key: ${decodeUtf8(key)}`);
 }

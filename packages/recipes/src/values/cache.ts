@@ -5,7 +5,7 @@ import { onAbort } from '@quorate/runtime/on-abort';
 import { CALL_OPTION_CHECKS, type CallOptions } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { type Bytes, textOf } from '@quorate/store/arguments/values';
+import { type Bytes, decodeUtf8 } from '@quorate/store/arguments/values';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { pause } from '@quorate/store/common/clock';
 import { StoreError } from '@quorate/store/common/errors';
@@ -244,7 +244,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       } catch (error) {
         if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
         if (warnedAt !== this.#fullReadCount) {
-          const name = `the cache of ${JSON.stringify(textOf(this.#prefix))}`;
+          const name = `the cache of ${JSON.stringify(decodeUtf8(this.#prefix))}`;
           warn(`${name} keeps its old values, and is waiting for its permission to be restored`, error);
         }
         warnedAt = this.#fullReadCount;
@@ -289,7 +289,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   #nameOf(key: Uint8Array): string {
-    return textOf(key.subarray(this.#prefix.length));
+    return decodeUtf8(key.subarray(this.#prefix.length));
   }
 
   #wake(): void {

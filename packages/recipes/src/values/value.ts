@@ -3,7 +3,7 @@
 import { CALL_OPTION_CHECKS } from '@quorate/store/arguments/call-options';
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
-import { type Bytes, textOf } from '@quorate/store/arguments/values';
+import { type Bytes, decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue, Operation } from '@quorate/store/backend/backend';
 import { checkLifetime, hasLifetime, op, type PutSettings, putOf, when } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
@@ -187,7 +187,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
 
     const contentionError = (): StoreError => {
       const message = `the update cannot commit within ${checked.deadlineMs} ms, so nothing was written`;
-      return new StoreError('timeout', 'rejected', `${message}: other writes keep changing ${textOf(this.#key)}`);
+      return new StoreError('timeout', 'rejected', `${message}: other writes keep changing ${decodeUtf8(this.#key)}`);
     };
     return await writes.contention.run({ remaining: left, attempt, contentionError });
   }
@@ -207,7 +207,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const {
       signal,
       deadlineMs,
-      onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
+      onError = (error: unknown) => warn(`following ${decodeUtf8(this.#key)}`, error),
     } = checks.optionsOf('follow', options, FOLLOW_CHECKS);
 
     let last: KeyValue | undefined;
@@ -223,7 +223,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
         value = await this.#decode(found);
       } catch (error) {
         // Report the invalid value and keep watching, since later values may be valid.
-        void callHook(`onError of ${textOf(this.#key)}`, () => onError(error));
+        void callHook(`onError of ${decodeUtf8(this.#key)}`, () => onError(error));
         continue;
       }
       yield value as Output | Absent;
@@ -242,7 +242,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       return (await this.get({ revision, ...left() })) as Output;
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
-      const message = `this update was already applied, but ${textOf(this.#key)} has since changed: do not retry the update`;
+      const message = `this update was already applied, but ${decodeUtf8(this.#key)} has since changed: do not retry the update`;
       throw new StoreError('compacted', 'invalid', message, { cause: error });
     }
   }
@@ -251,7 +251,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const old = await this.#decode(found);
     if (old === undefined) {
       const advice = 'write a value first, or pass { initial } where you define the value';
-      throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
+      throw new StoreError('invalid', 'invalid', `${decodeUtf8(this.#key)} does not exist: ${advice}`);
     }
     const [codec, stored] = [this.#codec, found?.value];
     // The callback may mutate its argument, and `found` shares its bytes with that argument.
@@ -269,7 +269,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       const what = found === undefined ? 'an initial value' : 'a value';
-      const message = `${textOf(this.#key)} has ${what} that is invalid: ${error.message}`;
+      const message = `${decodeUtf8(this.#key)} has ${what} that is invalid: ${error.message}`;
       throw new StoreError('invalid', 'invalid', message, { cause: error });
     }
   }

@@ -30,8 +30,8 @@ export function catchUpStateOf(
   return state.memberList.get(self) === undefined ? 'joining' : 'restarted';
 }
 
-/** The part of `member.door`, the API for protocol servers, that the gate needs. */
-export interface GatedDoor {
+/** The part of `member.executor`, the API for protocol servers, that the gate needs. */
+export interface GatedExecutor {
   readonly behind?: Behind | undefined;
   read(consistency: 'linearizable', done: ReadDone): void;
   rights(): Pick<StateMachine, 'auth'>;
@@ -72,17 +72,17 @@ const SPLIT_BRAIN = failure(
 );
 
 export class ClientGate {
-  readonly #door: GatedDoor;
+  readonly #executor: GatedExecutor;
   readonly #isAuthRequired: boolean;
   readonly #isYielding: () => boolean;
   readonly #isPortExposed: boolean;
 
-  /** `door` must be `member.door` itself, not a view restricted to one user. */
+  /** `executor` must be `member.executor` itself, not a view restricted to one user. */
   constructor(
-    door: GatedDoor,
+    executor: GatedExecutor,
     { isAuthRequired = false, isYielding = (): boolean => false, isPortExposed = false }: ClientGateOptions = {},
   ) {
-    this.#door = door;
+    this.#executor = executor;
     this.#isAuthRequired = isAuthRequired;
     this.#isYielding = isYielding;
     this.#isPortExposed = isPortExposed;
@@ -93,13 +93,13 @@ export class ClientGate {
   }
 
   get #canAuthorize(): boolean {
-    return this.#door.behind === undefined && !this.awaitsAuth;
+    return this.#executor.behind === undefined && !this.awaitsAuth;
   }
 
   /** Whether clients must wait until authentication is enabled. Only enabling it creates the key for tokens. */
   get awaitsAuth(): boolean {
     if (!this.#isAuthRequired) return false;
-    const { isEnabled, tokenKey } = this.#door.rights().auth;
+    const { isEnabled, tokenKey } = this.#executor.rights().auth;
     return tokenKey.length === 0 || (!isEnabled && this.#isPortExposed);
   }
 
@@ -108,7 +108,7 @@ export class ClientGate {
    * authorized afterwards.
    */
   pass(purpose: CallPurpose, done: (result: Result<undefined>) => void): void {
-    const door = this.#door;
+    const executor = this.#executor;
     if (purpose === 'data' && this.#isYielding()) {
       done(SPLIT_BRAIN);
       return;
@@ -119,13 +119,13 @@ export class ClientGate {
     // timeout.
     const isImmediate = this.#canAuthorize
       ? purpose === 'data' || purpose === 'status'
-      : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
+      : purpose === 'status' && executor.rights().auth.isEnabled && this.#helpsRecovery(purpose);
     if (isImmediate) {
       done(PASSED);
       return;
     }
 
-    door.read('linearizable', (result) => {
+    executor.read('linearizable', (result) => {
       if (!result.ok && result.code === 'stopped') done(result);
       else if (purpose === 'data' && this.#isYielding()) done(SPLIT_BRAIN);
       else if (this.#canAuthorize || this.#helpsRecovery(purpose)) done(PASSED);
@@ -134,9 +134,9 @@ export class ClientGate {
   }
 
   #helpsRecovery(purpose: CallPurpose): boolean {
-    const door = this.#door;
-    if (purpose === 'data' || door.behind !== 'restarted' || door.hasLeader() || this.awaitsAuth) return false;
-    const { isEnabled, users } = door.rights().auth;
+    const executor = this.#executor;
+    if (purpose === 'data' || executor.behind !== 'restarted' || executor.hasLeader() || this.awaitsAuth) return false;
+    const { isEnabled, users } = executor.rights().auth;
     // The member cannot tell whether it missed `auth enable`. Users suggest that it did, and a backup would contain
     // their password hashes. Without users, access to the member's machine is the only credential that it can ask for.
     return isEnabled || purpose === 'status' || (purpose === 'local-backup' && users.size === 0);

@@ -90,7 +90,9 @@ function isSame(ours: KeyValue | undefined, theirs: KeyValue, platform: Platform
 
 function authContradiction(earlier: AuthState, later: AuthState): string | undefined {
   const differs =
-    earlier.revision === later.revision ? textOf(earlier) !== textOf(later) : earlier.revision > later.revision;
+    earlier.revision === later.revision
+      ? describeAuth(earlier) !== describeAuth(later)
+      : earlier.revision > later.revision;
   const hasOtherHash = [...earlier.users.values()].some(({ name, passwordRevision, passwordHash }) => {
     const theirs = later.users.get(name);
     return theirs?.passwordRevision === passwordRevision && theirs.passwordHash !== passwordHash;
@@ -98,7 +100,7 @@ function authContradiction(earlier: AuthState, later: AuthState): string | undef
   return differs || hasOtherHash ? 'the users or roles differ' : undefined;
 }
 
-function textOf({ users, roles }: AuthState): string {
+function describeAuth({ users, roles }: AuthState): string {
   const rows = [
     ...[...users.values()].map((user) => ['user', user.name, user.passwordHash, user.roles]),
     ...[...roles.values()].flatMap(({ name, permissions }) =>

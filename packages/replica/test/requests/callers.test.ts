@@ -1,8 +1,8 @@
 /** Tests that a caller is judged on the state that answers, also at a member that lags or has just started. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ReplicaDoor } from '@quorate/member/internal';
-import { type Caller, UserDoor } from '@quorate/member/serving';
+import { ReplicaExecutor } from '@quorate/member/internal';
+import { type Caller, UserExecutor } from '@quorate/member/serving';
 import { type AuthChange, type Command, putOf, SYSTEM } from '@quorate/state-machine';
 import type { Result } from '../../src/common/failure.js';
 import { type CallPurpose, ClientGate } from '../../src/requests/client-gate.js';
@@ -12,9 +12,9 @@ const ENABLE: AuthChange = { change: 'enable', tokenKey: Uint8Array.of(1) };
 const ROTATE: AuthChange = { change: 'rotate-key', tokenKey: Uint8Array.of(2) };
 const PUT = putOf('key', Uint8Array.of(1));
 
-function doorOf({ id, replica }: VirtualMember): ReplicaDoor {
+function executorOf({ id, replica }: VirtualMember): ReplicaExecutor {
   assert.ok(replica !== undefined);
-  return new ReplicaDoor(replica, { clusterId: 1, memberId: id, faulted: assert.ifError });
+  return new ReplicaExecutor(replica, { clusterId: 1, memberId: id, faulted: assert.ifError });
 }
 
 /** Three members. The functions run the cluster until the call has ended, and return `ok` or the code of its error. */
@@ -42,7 +42,7 @@ class Trio {
   }
 
   change(change: AuthChange): void {
-    const owner = new UserDoor(doorOf(this.cluster.theLeader), SYSTEM);
+    const owner = new UserExecutor(executorOf(this.cluster.theLeader), SYSTEM);
     const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
     assert.equal(
       this.outcome((done) => owner.execute(command, done)),
@@ -61,15 +61,15 @@ class Trio {
   }
 
   /** Logs anna in on the follower's state. */
-  annasDoor(): UserDoor {
+  annasExecutor(): UserExecutor {
     const { users, tokenKey } = this.follower.store.auth;
     const { passwordRevision } = users.get('anna') ?? assert.fail();
     const caller: Caller = { user: 'anna', revision: undefined, passwordRevision, tokenKey };
-    return new UserDoor(doorOf(this.follower), caller);
+    return new UserExecutor(executorOf(this.follower), caller);
   }
 
-  execute(door: UserDoor, operation: Command['operation']): string | undefined {
-    return this.outcome((done) => door.execute({ operation, limits: undefined }, done));
+  execute(executor: UserExecutor, operation: Command['operation']): string | undefined {
+    return this.outcome((done) => executor.execute({ operation, limits: undefined }, done));
   }
 
   /** Restarts the follower without a majority, and returns the purposes for which its gate lets a call pass. */
@@ -79,7 +79,7 @@ class Trio {
     for (const member of this.cluster.members) member.kill();
     this.follower.start();
     this.cluster.until(() => this.follower.replica !== undefined);
-    const gate = new ClientGate(doorOf(this.follower));
+    const gate = new ClientGate(executorOf(this.follower));
     return (['data', 'status', 'backup', 'local-backup'] as const).filter(
       (purpose) => this.outcome((done) => gate.pass(purpose, done)) === 'ok',
     );
@@ -90,7 +90,7 @@ describe('a lagging member', () => {
   it('rejects an anonymous write once the cluster has enabled authentication', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
-    assert.equal(trio.execute(new UserDoor(doorOf(trio.follower), undefined), PUT), 'user-empty');
+    assert.equal(trio.execute(new UserExecutor(executorOf(trio.follower), undefined), PUT), 'user-empty');
   });
 
   const ENDS_OF_A_LOGIN: Readonly<Record<string, readonly AuthChange[]>> = {
@@ -99,18 +99,18 @@ describe('a lagging member', () => {
   };
   for (const [name, changes] of Object.entries(ENDS_OF_A_LOGIN)) {
     it(`rejects requests from a login that was invalidated by ${name}`, () => {
-      const asks: readonly ((trio: Trio, door: UserDoor) => string | undefined)[] = [
-        (trio, door) => trio.execute(door, PUT),
-        (trio, door) => trio.execute(door, { kind: 'auth', change: 'add-role', role: 'new' }),
-        (trio, door) => trio.outcome((done) => door.vouch(done)),
+      const asks: readonly ((trio: Trio, executor: UserExecutor) => string | undefined)[] = [
+        (trio, executor) => trio.execute(executor, PUT),
+        (trio, executor) => trio.execute(executor, { kind: 'auth', change: 'add-role', role: 'new' }),
+        (trio, executor) => trio.outcome((done) => executor.vouch(done)),
       ];
       const outcomes = asks.map((ask) => {
         const trio = new Trio();
         trio.change(ENABLE);
         trio.cluster.catchUp();
-        const door = trio.annasDoor();
+        const executor = trio.annasExecutor();
         trio.changeUnseen(...changes);
-        return ask(trio, door);
+        return ask(trio, executor);
       });
       assert.deepEqual(outcomes, ['auth-old', 'auth-old', 'permission-denied']);
     });
@@ -138,7 +138,7 @@ describe('ClientGate', () => {
   it('admits clients once the member has caught up, even if the quorum is later lost', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
-    const gate = new ClientGate(doorOf(trio.follower));
+    const gate = new ClientGate(executorOf(trio.follower));
     assert.equal(gate.isOpen, false);
     assert.equal(
       trio.outcome((done) => gate.pass('data', done)),
@@ -154,7 +154,7 @@ describe('ClientGate', () => {
     const trio = new Trio();
     trio.changeUnseen(ENABLE);
     let isYielding = false;
-    const gate = new ClientGate(doorOf(trio.follower), { isYielding: () => isYielding });
+    const gate = new ClientGate(executorOf(trio.follower), { isYielding: () => isYielding });
     const outcome = trio.outcome((done) => {
       gate.pass('data', done);
       isYielding = true;
@@ -164,7 +164,7 @@ describe('ClientGate', () => {
 
   it('admits no clients until authentication is enabled when `isAuthRequired` is set', () => {
     const trio = new Trio();
-    const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });
+    const gate = new ClientGate(executorOf(trio.follower), { isAuthRequired: true });
     assert.equal(
       trio.outcome((done) => gate.pass('backup', done)),
       'no-leader',

@@ -1,7 +1,7 @@
 /** Tests that leases in a cluster expire when their TTL has passed and never earlier, even if the leader changes. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ReplicaDoor } from '@quorate/member/internal';
+import { ReplicaExecutor } from '@quorate/member/internal';
 import { type LeaseId, putOf, renewalSlackMs } from '@quorate/state-machine';
 import { TIME_CHECKPOINT_MS } from '../../src/common/limits.js';
 import { ELECTION_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
@@ -68,20 +68,20 @@ describe('leases', () => {
       const former = cluster.theLeader;
       former.grant(LEASE, 9);
       cluster.catchUp();
-      const doors = cluster.members.map(({ id, replica }) => {
+      const executors = cluster.members.map(({ id, replica }) => {
         assert.ok(replica !== undefined);
         const options = { clusterId: 1, memberId: id, quotaBytes: -1, faulted: assert.ifError };
-        return new ReplicaDoor(replica, options);
+        return new ReplicaExecutor(replica, options);
       });
       const asked = former.execute({ kind: 'lease-revoke', lease: LEASE });
       former.replica?.administer({ kind: 'transfer', target: 0 }, () => {});
       cluster.until(() => {
         for (const [index, member] of cluster.members.entries()) {
           if (asked.result === undefined || !isThere(member)) continue;
-          assert.equal(doors[index]?.isCurrentLeader(), false);
+          assert.equal(executors[index]?.isCurrentLeader(), false);
           if (member.replica?.raft.role === 'leader') unaware += 1;
         }
-        return cluster.members.some((member, index) => member !== former && doors[index]?.isCurrentLeader());
+        return cluster.members.some((member, index) => member !== former && executors[index]?.isCurrentLeader());
       });
     }
     assert.ok(unaware > 0, 'no new leader still had the lease');

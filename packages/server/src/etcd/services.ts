@@ -29,7 +29,7 @@ export function etcdServices(
   callers: Callers,
   options: ServicesOptions,
 ): readonly ServedMethod[] {
-  const dispatchers = new Dispatchers(deps.door);
+  const dispatchers = new Dispatchers(deps.executor);
   const make = (one: EtcdDependencies): readonly ServedMethod[] => [
     ...withSmallReadCheck(one, new KvService(one).methods(), options.budget),
     ...new LeaseService(one).methods(),

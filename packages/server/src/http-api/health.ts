@@ -81,7 +81,7 @@ type AlarmName = 'NOSPACE' | 'CORRUPT';
 
 /** The active alarms, with etcd's names and in etcd's order. */
 function alarmsOf(member: Member): readonly AlarmName[] {
-  return member.door
+  return member.executor
     .store()
     .alarms()
     .map(({ alarm }) => (alarm === 'no-space' ? 'NOSPACE' : 'CORRUPT'));

@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { turns } from '@quorate/grpc/serving';
+import { eventLoopBudget } from '@quorate/grpc/serving';
 import type { Reservation } from '../budget/reservation.js';
 import type { ListedDeadline } from './deadlines.js';
 import { Peer } from './peer.js';
@@ -216,7 +216,7 @@ function sendWhenCapacity(reservation: Reservation | undefined, send: () => void
   // Keep the request charged while it waits for CPU time, because that queue retains it after a disconnect. The queue
   // for memory does not.
   const unpin = reservation?.pin();
-  turns.run(() => {
+  eventLoopBudget.run(() => {
     unpin?.();
     if (reservation === undefined || reservation.hasRoom) send();
     else reservation.whenRoom(() => sendWhenCapacity(reservation, send));

@@ -1,11 +1,11 @@
 /** Limits the memory and CPU time that a client can consume by sending tiny chunks. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import { Turns } from '@quorate/grpc/serving';
+import { EventLoopBudget } from '@quorate/grpc/serving';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */
-const parseBudget = new Turns();
+const parseBudget = new EventLoopBudget();
 
 /**
  * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse

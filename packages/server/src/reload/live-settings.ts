@@ -64,7 +64,7 @@ export class LiveSettings {
       return;
     }
 
-    const changed = settingKeys.filter((key) => textOf(key, result.config) !== textOf(key, this.#config));
+    const changed = settingKeys.filter((key) => formatSetting(key, result.config) !== formatSetting(key, this.#config));
     const live = changed.filter((key) => RELOADABLE_KEYS.includes(key));
     try {
       if (live.length > 0) this.#apply(withLiveValues(this.#config, result.config));
@@ -110,13 +110,13 @@ export class LiveSettings {
   }
 }
 
-function textOf(key: SettingKey, config: Config): string | null {
+function formatSetting(key: SettingKey, config: Config): string | null {
   return config[key] === undefined ? null : (settings[key] as Setting<unknown>).kind.format(config[key]);
 }
 
 function changesOf(before: Config, after: Config): SettingChanges {
   const all = RELOADABLE_KEYS.map(
-    (key) => [settings[key].name, { from: textOf(key, before), to: textOf(key, after) }] as const,
+    (key) => [settings[key].name, { from: formatSetting(key, before), to: formatSetting(key, after) }] as const,
   );
   return Object.fromEntries(all.filter(([, { from, to }]) => from !== to));
 }

@@ -1,7 +1,7 @@
 /** Passes changed settings to the parts of a running server. */
 
 import type { Limits, Member } from '@quorate/member';
-import { servedDoor } from '@quorate/member/serving';
+import { servedExecutor } from '@quorate/member/serving';
 import { machineMemory } from '@quorate/member/starting';
 import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
@@ -79,6 +79,6 @@ export class ServerSettings implements Reconfigurable {
   #applyMemberLimits(): void {
     if (this.#member === undefined) return;
     const { quotaBytes = this.#components.quotaBytes, userLeasesMax } = this.#config;
-    servedDoor(this.#member.door).configure?.({ quotaBytes, userLeasesMax });
+    servedExecutor(this.#member.executor).configure?.({ quotaBytes, userLeasesMax });
   }
 }

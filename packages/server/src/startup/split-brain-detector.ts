@@ -5,7 +5,7 @@
 
 import type { TraceEventName } from '@quorate/io';
 import type { Member } from '@quorate/member';
-import { servedDoor } from '@quorate/member/serving';
+import { servedExecutor } from '@quorate/member/serving';
 import { type SecondCluster, secondCluster } from '@quorate/replica';
 import type { HealthChecks } from '../http-api/health.js';
 import type { MemberCredentials } from '../http-api/member-status.js';
@@ -134,7 +134,7 @@ export class SplitBrainDetector {
       // restarted voter's is: that member counts as behind for as long as it serves no read.
       const isVoter = own.members.some(({ id, voter }) => id === own.id && voter);
       if (!mustYield) this.#marker.record(undefined);
-      else if (isVoter || servedDoor(member.door).behind === undefined) this.#marker.record(second);
+      else if (isVoter || servedExecutor(member.executor).behind === undefined) this.#marker.record(second);
     }
 
     this.#hasSeenConflict ||= second !== undefined;

@@ -16,9 +16,9 @@ export type { PageAccess, PageOptions } from './mount-options.js';
 
 /** A store from `open()`, with or without `shared`, or a function from `keepStore()` that returns one. */
 type Embedded =
-  | Pick<Member, 'door' | 'cluster'>
+  | Pick<Member, 'executor' | 'cluster'>
   | (Store & { readonly isHost: boolean })
-  | KeptStore<Store & (Pick<Member, 'door' | 'cluster'> | { readonly isHost: boolean })>;
+  | KeptStore<Store & (Pick<Member, 'executor' | 'cluster'> | { readonly isHost: boolean })>;
 
 const matching = (allowed: string, isValid: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
   checks.listOf(
@@ -92,8 +92,8 @@ function mount<Request>(
 
 function isPageStore(store: unknown): store is PageStore {
   if (!isObject(store)) return false;
-  const { door, cluster } = store as Partial<Member>;
-  return SOCKET_ENDPOINT in store || (isObject(door) && isObject(cluster));
+  const { executor, cluster } = store as Partial<Member>;
+  return SOCKET_ENDPOINT in store || (isObject(executor) && isObject(cluster));
 }
 
 function warn(error: unknown): void {

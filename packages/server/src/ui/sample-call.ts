@@ -1,23 +1,23 @@
 /** The call with which `quorate dev` offers sample data. */
 import type { Member } from '@quorate/member';
-import { privilegedDoor } from '@quorate/member/serving';
+import { privilegedExecutor } from '@quorate/member/serving';
 import type { SampleCalls } from '@quorate/ui/protocol/session';
 import { type PageCallTable, write } from './common/call.js';
-import { DoorStore } from './guards/context.js';
+import { ExecutorStore } from './guards/context.js';
 
 /**
  * The sample's workers outlive the call, so they use the member's unrestricted API until the member stops. Only root
  * may start them.
  */
-export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): PageCallTable<SampleCalls> {
+export function sampleCalls(member: () => Pick<Member, 'executor'> | undefined): PageCallTable<SampleCalls> {
   const start = async (): Promise<Record<string, never>> => {
     const { startSample } = await import('./work/sample.js');
-    const { door } = member() as Member;
+    const { executor } = member() as Member;
     const ended = new AbortController();
-    const forget = door.onStop(() => ended.abort());
+    const forget = executor.onStop(() => ended.abort());
 
     try {
-      await startSample((name) => new DoorStore(privilegedDoor(door), name, ended.signal), ended.signal);
+      await startSample((name) => new ExecutorStore(privilegedExecutor(executor), name, ended.signal), ended.signal);
     } catch (error) {
       forget();
       ended.abort();

@@ -8,7 +8,7 @@ import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { SYSTEM } from '@quorate/state-machine';
 import { waitUntil } from '@quorate/testkit';
 import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
-import { bytes, call, doorWith, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
+import { bytes, call, executorWith, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 import { fieldsOf } from '../../src/auth/audit-about.js';
 
@@ -121,7 +121,7 @@ async function addNewUser(server: Awaited<ReturnType<typeof runEtcd>>): Promise<
     { kind: 'auth', change: 'grant-role', user: 'new', role: 'root' },
   ] as const) {
     await new Promise((resolve) =>
-      server.member.door.execute({ operation, limits: undefined, author: SYSTEM }, resolve),
+      server.member.executor.execute({ operation, limits: undefined, author: SYSTEM }, resolve),
     );
   }
 }
@@ -132,11 +132,11 @@ test('an exception in one queued write does not affect later writes', async (t) 
   let isBroken = false;
   const server = await runEtcd(t, {
     auditLog,
-    door: (door) =>
-      doorWith(door, {
+    executor: (executor) =>
+      executorWith(executor, {
         put: (command, waiter) => {
           if (isBroken) throw fault;
-          door.put(command, waiter);
+          executor.put(command, waiter);
         },
       }),
   });

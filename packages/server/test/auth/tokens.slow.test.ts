@@ -24,8 +24,8 @@ const tokensOf = (clusterId: number): SignedTokens =>
     () => 5000,
   );
 
-function backupAt(door: Member['door']): Buffer {
-  const snapshot = door.snapshot();
+function backupAt(executor: Member['executor']): Buffer {
+  const snapshot = executor.snapshot();
   const pieces: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
   return Buffer.concat(pieces);
@@ -48,16 +48,16 @@ describe('tokens signed by the cluster', () => {
   it('a backup does not contain the key that signs tokens', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
-    const { door } = server.member;
-    const backup = backupAt(door);
-    const key = Buffer.from(door.rights().auth.tokenKey);
+    const { executor } = server.member;
+    const backup = backupAt(executor);
+    const key = Buffer.from(executor.rights().auth.tokenKey);
     assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
   });
 
   it('two backups of the same state are identical when authentication is enabled', async (t) => {
     const server = await runEtcd(t);
     await setUpAuth(server);
-    assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
+    assert.ok(backupAt(server.member.executor).equals(backupAt(server.member.executor)));
   });
 
   it('`quorate auth rotate-key` invalidates existing tokens', async (t) => {

@@ -43,12 +43,12 @@ async function shown(asked: ReturnType<typeof sendRequest>): Promise<string> {
 
 function callsOf(t: TestContext, login: TestLogin, password: string): readonly Ask[] {
   const { address, token, tls } = login;
-  const doors = new ProtocolClients(t, login);
+  const clients = new ProtocolClients(t, login);
   const origin = `${tls ? 'https' : 'http'}://${address}`;
   const headers = token === undefined ? {} : { authorization: token };
   const etcd = (method: AnyMethod, request: object): Ask[] => [
-    [`gRPC ${method.name}`, () => doors.grpc({ method, request, allowedCallers: [] })],
-    [`JSON ${method.name}`, () => doors.gateway({ method, request, allowedCallers: [] })],
+    [`gRPC ${method.name}`, () => clients.grpc({ method, request, allowedCallers: [] })],
+    [`JSON ${method.name}`, () => clients.gateway({ method, request, allowedCallers: [] })],
   ];
   const http = (method: string, path: string, body?: object): Ask => [
     `HTTP ${method} ${path}`,
@@ -166,7 +166,7 @@ test('every API produces the expected response and audit entries for an expired 
     QUORATE_AUTH_TOKEN: `jwt,sign-method=HS256,priv-key=${ca.write('secret', secret)}`,
   }));
   const keys = { method: 'HS256', publicKey: undefined, privateKey: Buffer.from(secret) };
-  const { revision } = store.door.rights().auth;
+  const { revision } = store.executor.rights().auth;
   const jwt = (ttlMs: number, at: number): Caller => ({
     token: `Bearer ${new Jwt({ ...keys, ttlMs }).issue('root', at)}`,
   });

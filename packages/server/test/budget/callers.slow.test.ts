@@ -11,7 +11,7 @@ import {
   base64,
   bytes,
   call,
-  doorWith,
+  executorWith,
   JsonStream,
   postJson,
   runEtcd,
@@ -297,10 +297,10 @@ test('the IDs of watches cancelled by compaction count against the memory budget
 async function withHeldWrites(t: TestContext) {
   const held: (() => void)[] = [];
   const server = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
-        execute: (...given) => void held.push(() => door.execute(...given)),
-        put: (...given) => void held.push(() => door.put(...given)),
+    executor: (executor) =>
+      executorWith(executor, {
+        execute: (...given) => void held.push(() => executor.execute(...given)),
+        put: (...given) => void held.push(() => executor.put(...given)),
       }),
   });
   return { server, held };

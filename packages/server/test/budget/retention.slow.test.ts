@@ -15,7 +15,7 @@ import { SERVICES } from '@quorate/proto';
 import { TestCa } from '@quorate/testkit';
 import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import {
-  doorWith,
+  executorWith,
   type RunningEtcd,
   runEtcd,
   type TestEtcdOptions,
@@ -226,9 +226,10 @@ test('memory usage stays close to the limit when many small responses are left u
 
 /** Runs a member whose writes wait in `held`. */
 async function withHeldWrites(t: TestContext, bytesMax: number) {
-  const held: Parameters<RunningEtcd['member']['door']['execute']>[1][] = [];
-  const door: TestEtcdOptions['door'] = (real) => doorWith(real, { execute: (_, done) => void held.push(done) });
-  return { ...(await scene(t, { door, budget: { bytesMax } })), held };
+  const held: Parameters<RunningEtcd['member']['executor']['execute']>[1][] = [];
+  const executor: TestEtcdOptions['executor'] = (real) =>
+    executorWith(real, { execute: (_, done) => void held.push(done) });
+  return { ...(await scene(t, { executor, budget: { bytesMax } })), held };
 }
 
 test('in-flight lease renewals count against the memory budget even after their stream fails', async (t) => {
@@ -309,7 +310,7 @@ test('a pipelined request body sent in one-byte chunks counts fully against the 
 });
 
 test('an unread HTTP/2 request body sent in one-byte frames counts fully against the memory budget', async (t) => {
-  const { server, send } = await scene(t, { door: (real) => doorWith(real, { read: () => {} }) }, true);
+  const { server, send } = await scene(t, { executor: (real) => executorWith(real, { read: () => {} }) }, true);
   const get = join(Buffer.of(0x82, 0x87), field(':path', '/key/x'), field(':authority', 'localhost'));
   const body = times(2000, () => frame(DATA, 0, 1, Buffer.of(32)));
   await assertCovered(server, async () => {
@@ -321,11 +322,11 @@ test('an unread HTTP/2 request body sent in one-byte frames counts fully against
 
 test('an idle watch does not retain an outdated copy of the users and roles', async (t) => {
   const server = await runEtcd(t);
-  const { door } = server.member;
+  const { executor } = server.member;
   const watching = new WatchCall(server, { token: (await setUpAuth(server)).reader });
   watching.create({ key: Buffer.from('shared') });
   assert.equal((await watching.next()).canceled, false);
-  const old = new WeakRef(door.rights().auth);
+  const old = new WeakRef(executor.rights().auth);
   const client = new Client({ endpoints: [server.address], auth: { user: 'root', password: PASSWORD } });
   t.after(() => client.close());
   await client.auth.addRole('another');

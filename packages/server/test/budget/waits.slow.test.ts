@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
 import { quarantined } from '@quorate/replica';
 import { setUpAuth } from '@quorate/testkit/servers/auth-server';
-import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
+import { bytes, call, executorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 import { Budget } from '../../src/budget/budget.js';
 import { SortMemoryLimiter } from '../../src/etcd/common/sorted-lists.js';
@@ -56,12 +56,12 @@ async function withOutage(t: TestContext) {
   let held: (() => void)[] | undefined;
   const pass = (run: () => void): void => void (held?.push(run) ?? run());
   const server = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
-        read: (...given) => pass(() => door.read(...given)),
-        execute: (...given) => pass(() => door.execute(...given)),
-        put: (...given) => pass(() => door.put(...given)),
-        hash: (...given) => pass(() => door.hash(...given)),
+    executor: (executor) =>
+      executorWith(executor, {
+        read: (...given) => pass(() => executor.read(...given)),
+        execute: (...given) => pass(() => executor.execute(...given)),
+        put: (...given) => pass(() => executor.put(...given)),
+        hash: (...given) => pass(() => executor.hash(...given)),
       }),
   });
   const hold = (): readonly unknown[] => (held = []);
@@ -203,8 +203,10 @@ async function withoutRoom(t: TestContext) {
   let refusal: typeof quarantined | undefined;
   const server = await runEtcd(t, {
     budget: { unreadBytesMax: 100 * KIB },
-    door: (door) =>
-      doorWith(door, { read: (consistency, done) => (refusal ? done(refusal) : door.read(consistency, done)) }),
+    executor: (executor) =>
+      executorWith(executor, {
+        read: (consistency, done) => (refusal ? done(refusal) : executor.read(consistency, done)),
+      }),
   });
   const tokens = await setUpAuth(server);
   const { unread } = server.budget;

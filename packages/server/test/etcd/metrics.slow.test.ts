@@ -9,7 +9,7 @@ import {
   base64,
   bytes,
   call,
-  doorWith,
+  executorWith,
   JsonStream,
   postJson,
   runEtcd,
@@ -79,7 +79,8 @@ test('metrics count gRPC and JSON calls by method and code, as well as open watc
 test('a call that times out is counted as DeadlineExceeded', async (t) => {
   const reads: (() => void)[] = [];
   const server = await runEtcd(t, {
-    door: (door) => doorWith(door, { read: (consistency, done) => reads.push(() => door.read(consistency, done)) }),
+    executor: (executor) =>
+      executorWith(executor, { read: (consistency, done) => reads.push(() => executor.read(consistency, done)) }),
   });
   const { Range } = SERVICES['etcdserverpb.KV'];
   const metrics = new Metrics(() => server.member, { process: false });

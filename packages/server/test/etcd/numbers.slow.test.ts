@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import { decodeCommand, encodeCommand } from '@quorate/state-machine';
 import {
   assertEtcdError,
   bytes,
   call,
-  doorWith,
+  executorWith,
   postJson,
   runEtcd,
   until,
@@ -30,13 +30,14 @@ const LARGE = [2 ** 53, 2 ** 60, 2 ** 63];
 const HUGE = [...LARGE, ...LARGE.map((number) => -number)];
 
 /** Encodes and decodes each command, as the log of a real cluster does. */
-const encoding = (door: MemberDoor): MemberDoor =>
-  doorWith(door, {
-    execute: (command, done) => door.execute(decodeCommand(nodePlatform, encodeCommand(nodePlatform, command)), done),
+const encoding = (executor: MemberExecutor): MemberExecutor =>
+  executorWith(executor, {
+    execute: (command, done) =>
+      executor.execute(decodeCommand(nodePlatform, encodeCommand(nodePlatform, command)), done),
   });
 
 test('a range request accepts huge limits and revision filters, even inside a write transaction', async (t) => {
-  const server = await runEtcd(t, { door: encoding });
+  const server = await runEtcd(t, { executor: encoding });
   await call(server, KV.Put, { key: A });
   const cases: [MessageInit<RangeRequest>, number][] = HUGE.flatMap((number): [MessageInit<RangeRequest>, number][] => [
     [{ key: A, limit: number }, 1],
@@ -64,7 +65,7 @@ test('a range request accepts huge limits and revision filters, even inside a wr
 });
 
 test('comparisons with huge numbers return the correct result', async (t) => {
-  const server = await runEtcd(t, { door: encoding });
+  const server = await runEtcd(t, { executor: encoding });
   await call(server, KV.Put, { key: A });
   for (const number of HUGE) {
     const operands = [
@@ -86,7 +87,7 @@ test('comparisons with huge numbers return the correct result', async (t) => {
 });
 
 test('compaction is rejected for a huge positive or negative revision', async (t) => {
-  const server = await runEtcd(t, { door: encoding });
+  const server = await runEtcd(t, { executor: encoding });
   for (const revision of HUGE) {
     await assertEtcdError(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
   }
@@ -112,7 +113,7 @@ test('a watch from a far-future revision is created, but receives no events', as
 });
 
 test('lease and election calls handle extreme 64-bit values correctly', async (t) => {
-  const server = await runEtcd(t, { door: encoding });
+  const server = await runEtcd(t, { executor: encoding });
   const ID = 2n ** 63n - 1n;
   await assertEtcdError(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');
   assert.equal((await call(server, Lease.LeaseGrant, { ID, TTL: -(2 ** 63) })).ID, ID);

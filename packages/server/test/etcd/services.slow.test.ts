@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import {
   type LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
@@ -20,7 +20,7 @@ import {
   bytes,
   call,
   DuplexCall,
-  doorWith,
+  executorWith,
   metadataOf,
   postJson,
   type RunningEtcd,
@@ -65,8 +65,10 @@ function collect<Request, Response>(
 }
 
 /** Delays each read until the server has reused the request's buffer. */
-const answeringLater = (door: MemberDoor): MemberDoor =>
-  doorWith(door, { read: (consistency, done) => setImmediate(() => setImmediate(() => door.read(consistency, done))) });
+const answeringLater = (executor: MemberExecutor): MemberExecutor =>
+  executorWith(executor, {
+    read: (consistency, done) => setImmediate(() => setImmediate(() => executor.read(consistency, done))),
+  });
 
 test('KV: keys can be put, read and deleted, and each change increments the revision', async (t) => {
   const server = await runEtcd(t);
@@ -123,7 +125,7 @@ test('KV: a request over the gRPC size limit is rejected by the gRPC layer', asy
 });
 
 test('a delayed request is not corrupted when its receive buffer is reused', async (t) => {
-  const server = await runEtcd(t, { door: answeringLater });
+  const server = await runEtcd(t, { executor: answeringLater });
   for (const key of ['a1', 'a2', 'b1']) {
     await call(server, KV.Put, { key: bytes(key), value: bytes(`value of ${key}`) });
   }
@@ -238,13 +240,13 @@ test('Lease: keep-alive responses arrive in order, with a TTL of 0 for an unknow
 test('Lease: a keep-alive stream processes at most 1,024 renewals at a time', async (t) => {
   const { member } = await runEtcd(t);
   const underWay: (() => void)[] = [];
-  const door = doorWith(member.door, {
-    execute: (command, done) => underWay.push(() => member.door.execute(command, done)),
+  const executor = executorWith(member.executor, {
+    execute: (command, done) => underWay.push(() => member.executor.execute(command, done)),
   });
   const backend = {
-    door,
+    executor,
     cluster: member.cluster,
-    headers: new Headers(door),
+    headers: new Headers(executor),
     settings: ETCD_DEFAULTS,
     watchTimes: new CallCounts().watchTimes,
     onStop: () => () => {},
@@ -394,12 +396,12 @@ test('Maintenance: status, hash, alarm, defragment and downgrade calls return th
 test('listing alarms is a linearizable read', async (t) => {
   const raise = { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 5 } as const;
   const server = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
+    executor: (executor) =>
+      executorWith(executor, {
         // Simulate an alarm that was raised elsewhere and reaches this member only during a linearizable read.
         read: (consistency, done) => {
-          if (consistency === 'serializable') door.read(consistency, done);
-          else door.execute({ operation: raise, limits: undefined }, () => door.read(consistency, done));
+          if (consistency === 'serializable') executor.read(consistency, done);
+          else executor.execute({ operation: raise, limits: undefined }, () => executor.read(consistency, done));
         },
       }),
   });
@@ -471,7 +473,7 @@ test('Auth: a new server behaves like etcd with authentication disabled and no u
 });
 
 test('a learner serves only serializable reads, status requests and snapshots', async (t) => {
-  const server = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
+  const server = await runEtcd(t, { executor: (executor) => executorWith(executor, { isLearner: () => true }) });
   await call(server, KV.Range, { key: A, serializable: true });
   await call(server, MAINTENANCE.Status, {});
   await collect(server, MAINTENANCE.Snapshot, {});
@@ -483,12 +485,12 @@ test('a learner serves only serializable reads, status requests and snapshots', 
 
 test('a removed member responds with UNAVAILABLE so that clients fail over', async (t) => {
   const removed = { isLearner: () => true, isRemoved: () => true };
-  const server = await runEtcd(t, { door: (door) => doorWith(door, removed) });
+  const server = await runEtcd(t, { executor: (executor) => executorWith(executor, removed) });
   await assert.rejects(call(server, KV.Put, { key: A }), /UNAVAILABLE: this member was removed from the cluster/);
 });
 
 test('a call that requires a leader is rejected when the cluster has no leader', async (t) => {
-  const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
+  const server = await runEtcd(t, { executor: (executor) => executorWith(executor, { hasLeader: () => false }) });
   await assertEtcdError(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');
   await call(server, KV.Range, { key: A });
 });

@@ -121,8 +121,8 @@ for (const [name, start] of [
     assert.equal(ours.revision, theirs.revision);
     const differences: string[] = [];
     for (const row of ROWS.filter(({ isOurs }) => !isOurs)) {
-      for (const [caller, doors] of ours.callers) {
-        const [found, expected = ''] = await Promise.all([doors.grpc(row), theirs.callers.get(caller)?.grpc(row)]);
+      for (const [caller, clients] of ours.callers) {
+        const [found, expected = ''] = await Promise.all([clients.grpc(row), theirs.callers.get(caller)?.grpc(row)]);
         if (found === expected || isKnownDifference(row, found, expected)) continue;
         differences.push(`${row.name ?? row.method.name} by ${caller}: ${found}; etcd: ${expected}`);
       }

@@ -385,7 +385,7 @@ test('/health fails on both NOSPACE and CORRUPT alarms, but /readyz fails only o
   const { api, member } = setUp();
   const raise = (alarm: 'no-space' | 'corrupt'): void => {
     const operation = { kind: 'alarm', action: 'activate', alarm, member: 1 } as const;
-    member.door.execute({ operation, limits: undefined }, () => {});
+    member.executor.execute({ operation, limits: undefined }, () => {});
   };
   const health = async (query: string): Promise<unknown> => {
     const { status, body } = await call(api, 'GET', `/health${query}`);
@@ -425,7 +425,7 @@ test('/health reports an alarm raised by another member even if this member is l
   Object.assign(member.kv, {
     get: async (...args: Parameters<typeof get>) => {
       const operation = { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 2 } as const;
-      member.door.execute({ operation, limits: undefined }, () => {});
+      member.executor.execute({ operation, limits: undefined }, () => {});
       return await get(...args);
     },
   });

@@ -29,15 +29,15 @@ async function askedWithoutReading(address: string, member: FakeMember): Promise
   const value = Buffer.alloc(8 * 1024 * 1024, 'v');
   const big = { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n };
   member.entries.set('big', big);
-  // A large value is read again from the door's store, which the fake member keeps apart. It has the value once after
-  // each read.
+  // A large value is read again from the executor's store, which the fake member keeps apart. It has the value once
+  // after each read.
   const found: unknown[] = [];
   const read = member.kv.get.bind(member.kv);
   mock.method(member.kv, 'get', (...given: Parameters<typeof read>) => {
     if (String(given[0]) === 'big') found.push(big);
     return read(...given);
   });
-  mock.method(member.door, 'store', () => ({ get: (key: string) => (key === 'big' ? found.pop() : undefined) }));
+  mock.method(member.executor, 'store', () => ({ get: (key: string) => (key === 'big' ? found.pop() : undefined) }));
   const connection = await RawConnection.open(address);
   connection.socket.pause();
   connection.write(text(get('big')));

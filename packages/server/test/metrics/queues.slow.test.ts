@@ -99,7 +99,7 @@ test('omitting a queue because of the metrics limits does not affect the metrics
 test('scraping a store without queues returns no queue samples and performs no read', async (t) => {
   const { store, address } = await runPage(t);
   await scrape(address);
-  const read = t.mock.method(store.door, 'read');
+  const read = t.mock.method(store.executor, 'read');
   for (let time = 0; time < 10; time++) assert.deepEqual(await scrape(address), []);
   assert.equal(read.mock.callCount(), 0);
   await store.kv.put('quorate/queues/q/', '');

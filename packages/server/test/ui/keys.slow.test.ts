@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberStore } from '@quorate/member';
-import { privilegedDoor } from '@quorate/member/serving';
+import { privilegedExecutor } from '@quorate/member/serving';
 import { putOf } from '@quorate/state-machine';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';
@@ -17,7 +17,7 @@ async function fill(store: MemberStore, keys: readonly string[], value = 'secret
   await store
     .servedKv(undefined)
     .execute({ operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined });
-  return store.door.header.revision;
+  return store.executor.header.revision;
 }
 
 function names(rows: readonly AnyJson[]): string[] {
@@ -81,7 +81,7 @@ test('key listings, counts, cursors and history include only keys that the user 
   ];
   for (const [name, request] of denied) assert.equal(await anna.outcome(name, request), '403 permission-denied', name);
   assert.equal(await page.outcome('keys/children', { prefix: '', separators: [] }), '401 login-needed');
-  assert.equal(store.door.header.revision, revision + 1);
+  assert.equal(store.executor.header.revision, revision + 1);
 });
 
 test('the history records the author and time of each change, and supports lookup by time', async (t) => {
@@ -134,7 +134,7 @@ test('a write fails with a conflict if its keys have changed since they were rea
     ['keys/restore', { keys: ['b'], revision: 1, seenRevision: earlier }],
   ];
   for (const [name, request] of stale) assert.equal(await page.outcome(name, request), '409 conflict', name);
-  assert.equal(store.door.header.revision, other);
+  assert.equal(store.executor.header.revision, other);
   assert.equal((await page.call('keys/delete-prefix', { prefix: { base64: '/w==' }, seenRevision: other })).deleted, 1);
   assert.equal((await page.call('keys/delete-prefix', { prefix: 'none/', seenRevision: 2 ** 53 - 1 })).deleted, 0);
 });
@@ -184,7 +184,7 @@ test('restoring all keys does not delete held locks or internal keys under quora
   }
   await assert.rejects(store.lock('job', { waitMs: 0 }), { code: 'conflict' });
   assert.deepEqual([await textOf(page, 'plain'), await textOf(page, 'quorate/limits/a')], ['old', 'new']);
-  const seenRevision = store.door.header.revision;
+  const seenRevision = store.executor.header.revision;
   assert.equal((await page.call('keys/restore', { prefix: 'quorate/', revision, seenRevision })).restored, 1);
   await lock.release();
 });
@@ -197,7 +197,12 @@ test('a write with a `once` id is not applied again after all keys are restored'
     await store.kv.put('plain', 'new', options);
     assert.equal(await textOf(page, 'plain'), 'new');
 
-    await page.call('keys/restore', { prefix: '', revision, dropsLeases, seenRevision: store.door.header.revision });
+    await page.call('keys/restore', {
+      prefix: '',
+      revision,
+      dropsLeases,
+      seenRevision: store.executor.header.revision,
+    });
     await store.kv.put('plain', 'new', options);
     assert.equal(await textOf(page, 'plain'), 'old');
   }
@@ -248,10 +253,10 @@ test('the error for an invalid argument explains what is wrong', async (t) => {
 
 test('a long key scan does not block writes, and stops when the caller disconnects', async (t) => {
   const { store } = await runPage(t);
-  const door = privilegedDoor(store.door);
+  const executor = privilegedExecutor(store.executor);
   const ending = new AbortController();
   let [slices, writes] = [0, 0];
-  const endless = browse({ door, signal: ending.signal } as unknown as PageCallContext, function* () {
+  const endless = browse({ executor, signal: ending.signal } as unknown as PageCallContext, function* () {
     for (;;) {
       if (++slices % 10 === 0) {
         void store.kv.put('a', 'b').then(() => ++writes === 3 && ending.abort(new Error('gone')));
@@ -259,7 +264,7 @@ test('a long key scan does not block writes, and stops when the caller disconnec
       yield;
     }
   });
-  const views = (): number => (door.store() as unknown as { viewCount: number }).viewCount;
+  const views = (): number => (executor.store() as unknown as { viewCount: number }).viewCount;
   assert.equal(views(), 1);
   await assert.rejects(endless, /gone/);
   assert.equal(views(), 0);

@@ -59,9 +59,9 @@ for (const [name, start] of Object.entries(APPS)) {
       '421 foreign-host',
     );
     assert.equal((await admin.call('session')).loginBy, 'host');
-    assert.equal(store.door.header.revision, 1);
+    assert.equal(store.executor.header.revision, 1);
     await admin.call(...WRITE);
-    assert.ok(store.door.header.revision > 1);
+    assert.ok(store.executor.header.revision > 1);
   });
 }
 

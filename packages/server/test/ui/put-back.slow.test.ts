@@ -41,7 +41,7 @@ async function started(t: TestContext, limits: Omit<ClusterOptions, 'dir'>) {
 /** Gives the keys a/0, a/1 and so on a value of one letter. Returns the revision. */
 async function fill(store: MemberStore, count: number, letter: string, bytes = LARGE): Promise<number> {
   for (let at = 0; at < count; at++) await store.kv.put(`a/${at}`, letter.repeat(bytes));
-  return store.door.header.revision;
+  return store.executor.header.revision;
 }
 
 /** Makes all steps, and returns the number of keys in each. */
@@ -65,7 +65,7 @@ test('a restore is rejected if its own writes could trigger compaction of the ta
     assert.equal(status, 409, name);
     assert.match(body.error.message, new RegExp(`quorate undo .* --revision ${revision}`));
   }
-  assert.equal(store.door.header.revision, seenRevision);
+  assert.equal(store.executor.header.revision, seenRevision);
 
   // The history has room for one step, and the last step needs none.
   const two = { keys: ['a/0', 'a/1'], revision, seenRevision };
@@ -176,7 +176,7 @@ test('a restore in steps is refused before its first write if any key below the 
     details.keys.map((key: AnyJson) => key.text),
     ['a/2', 'a/new', 'a/right'],
   );
-  assert.equal(store.door.header.revision, latest);
+  assert.equal(store.executor.header.revision, latest);
   assert.deepEqual(await restore(page, { ...request, keepsNewer: true }), [1, 1]);
   assert.equal(String((await store.kv.get('a/2'))?.value), 'newer');
 });

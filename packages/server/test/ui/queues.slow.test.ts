@@ -180,7 +180,7 @@ test('malformed job keys and values do not break listing or removing jobs', asyn
   assert.deepEqual([job.id, job.error, other], ['deep', 'the stored error is not a string', undefined]);
   let after: string | undefined;
   let calls = 0;
-  const seenRevision = store.door.header.revision;
+  const seenRevision = store.executor.header.revision;
   do ({ next: after } = await page.call('jobs/change-failed', { queue: 'q', change: 'remove', seenRevision, after }));
   while (after !== undefined && ++calls < 10);
   assert.deepEqual([after, await store.kv.get('q/failed/deep')], [undefined, undefined]);
@@ -191,7 +191,7 @@ test('a bulk retry works in batches and requeues each failed job exactly once', 
   await putAll(store, 'q/failed/', idsTo(600), { value: 0, failures: 5, error: 'no' });
   await store.kv.put('q/failed/00000 is no job', 'text');
   const steps: number[] = [];
-  const seenRevision = store.door.header.revision;
+  const seenRevision = store.executor.header.revision;
   let after: string | undefined;
   do {
     const { changed, next } = await page.call('jobs/change-failed', {
@@ -359,7 +359,7 @@ test('jobs can be listed, retried and removed by group', async (t) => {
   await store.queue('q').add(0);
   const scope = { queue: 'q', group: 'g' };
   const change = async (name: string, request: object): Promise<void> => {
-    const seenRevision = store.door.header.revision;
+    const seenRevision = store.executor.header.revision;
     let after: string | undefined;
     do ({ next: after } = await page.call(name, { ...scope, ...request, seenRevision, after }));
     while (after !== undefined);

@@ -25,7 +25,7 @@ test('the relay uses its credentials only for same-origin requests to its secret
     '421 foreign-host',
   );
   assert.equal(await page.outcome('%2e%2e%2fkey'), '404 unknown-call');
-  assert.equal(store.door.header.revision, 1);
+  assert.equal(store.executor.header.revision, 1);
   // Enabling authentication again replaces the key of the tokens.
   await store.auth.disable();
   await store.auth.enable();
@@ -61,7 +61,7 @@ test('a read is retried after a lost response, but a write is not', async (t) =>
   const { address, store } = await serveCalls(t, PUT);
   assert.equal(await (await relayTo(t, [losing, address])).outcome('session'), '200');
   assert.equal(await (await relayTo(t, [losing, address])).outcome('test/put'), '504 outcome-unknown');
-  assert.equal(store.door.header.revision, 1);
+  assert.equal(store.executor.header.revision, 1);
 });
 
 test('the relay forwards a stream, including its final error', async (t) => {

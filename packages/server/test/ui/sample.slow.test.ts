@@ -41,5 +41,5 @@ test('sample data is not added if keys already exist under its prefix', async (t
     startSample(() => store, new AbortController().signal),
     { kind: 'conflict' },
   );
-  assert.equal(store.door.header.revision, revision);
+  assert.equal(store.executor.header.revision, revision);
 });

@@ -30,7 +30,7 @@ test('the web UI is read-only by default if other machines can reach it without 
   const isReadOnly = async (env: Record<string, string>, ...addresses: string[]): Promise<boolean> => {
     const parsed = configOf(env);
     assert.ok(parsed.ok);
-    const users = { callers: new Callers(() => store.door.rights()) };
+    const users = { callers: new Callers(() => store.executor.rights()) };
     const parts = {
       users,
       member: () => store,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op } from '@quorate/api';
-import { type ServedDoor, UserDoor } from '@quorate/member/serving';
+import { type ServedExecutor, UserExecutor } from '@quorate/member/serving';
 import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 import { logoutRecordOf } from '../../src/auth/logouts.js';
@@ -53,7 +53,7 @@ test('a read-only page records a logout too, in a key that outlasts the token an
   const { keyValues } = await store.kv.range({ prefix: 'quorate/logouts/' });
   const lease = keyValues[0]?.lease ?? 0n;
   assert.ok((await store.leases.timeToLive(lease)).remainingSeconds > 3600);
-  const rights = store.door.rights();
+  const rights = store.executor.rights();
   const author = { user: 'anna', revision: rights.auth.revision };
   assert.equal(rights.refusalOf(author, { kind: 'lease-revoke', lease }), 'permission-denied');
 });
@@ -75,9 +75,9 @@ test("a user's lease with the id of a logout neither ends the login nor prevents
   const { token } = await page.call('login', { name: 'anna', password: PASSWORD });
   const anna = page.with({ authorization: `Bearer ${token}` });
   const { lease } = logoutRecordOf(token);
-  const door = new UserDoor(store.door as ServedDoor, { user: 'anna', revision: undefined });
+  const executor = new UserExecutor(store.executor as ServedExecutor, { user: 'anna', revision: undefined });
   const operation = { kind: 'lease-grant', lease, ttlSeconds: 60, timeMs: 0 } as const;
-  await new Promise((resolve) => door.execute({ operation, limits: undefined }, resolve));
+  await new Promise((resolve) => executor.execute({ operation, limits: undefined }, resolve));
   await store.kv.put('later', '');
   assert.equal((await anna.call('session')).user, 'anna');
 

@@ -96,7 +96,12 @@ test('listings tolerate invalid queue names and malformed worker and job records
       ['large', 'a "value": ,'],
     ],
   );
-  await page.call('job/change', { queue: 'q', id: 'large', change: 'retry', seenRevision: store.door.header.revision });
+  await page.call('job/change', {
+    queue: 'q',
+    id: 'large',
+    change: 'retry',
+    seenRevision: store.executor.header.revision,
+  });
   assert.equal(String((await store.kv.get('q/jobs/large'))?.value), `{"value":${HEAVY},"failures":0}`);
 });
 

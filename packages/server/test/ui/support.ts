@@ -28,14 +28,14 @@ export function storeFor(t: TestContext): MemberStore {
 
 interface Options extends Partial<CallerOptions> {
   readonly timeoutMs?: number;
-  readonly member?: (store: MemberStore) => Pick<Member, 'door' | 'cluster'> | undefined;
+  readonly member?: (store: MemberStore) => Pick<Member, 'executor' | 'cluster'> | undefined;
   readonly faults?: unknown[];
 }
 
 export async function serveCalls(t: TestContext, calls: AnyCallTable, options: Options = {}) {
   const { timeoutMs, member = (same) => same, faults = [], ...rest } = options;
   const store = storeFor(t);
-  const callers = new Callers(() => store.door.rights(), { ...CALLER_DEFAULTS, ...rest });
+  const callers = new Callers(() => store.executor.rights(), { ...CALLER_DEFAULTS, ...rest });
   const entries: AuditEntry[] = [];
   const { respond } = new MemberCalls({
     member: () => member(store),

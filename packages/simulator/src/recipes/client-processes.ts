@@ -5,14 +5,14 @@
  */
 
 import { type Store, StoreError } from '@quorate/api';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { TestStore } from '@quorate/member/test-store';
 import type { StateMachine } from '@quorate/state-machine';
 import type { AsyncWorkload } from '../swarm/clients/async-workload.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { type CommitListener, followCommits } from './commits.js';
-import { DoorConnection } from './connection.js';
+import { ExecutorConnection } from './connection.js';
 import { ProcessClock } from './process-clock.js';
 
 /** The environment in which a simulated program runs. */
@@ -166,16 +166,16 @@ export class ClientProcesses implements AsyncWorkload {
       wake,
     );
 
-    // The cast is safe: a store uses only the parts of MemberDoor that DoorConnection implements.
-    const door = new DoorConnection(this.#world, random, {
+    // The cast is safe: a store uses only the parts of MemberExecutor that ExecutorConnection implements.
+    const executor = new ExecutorConnection(this.#world, random, {
       name: `process-${this.#startedCount + 1}`,
       readsLocally: this.#readsLocally,
       onActivity: wake,
       nextWriteId: () => (this.#writes += 1),
       counts: this.counts,
-    }) as Partial<MemberDoor> as MemberDoor;
+    }) as Partial<MemberExecutor> as MemberExecutor;
 
-    const shared = { member: { door }, clock, random: () => random.fraction(), processes: this.#startedCount };
+    const shared = { member: { executor }, clock, random: () => random.fraction(), processes: this.#startedCount };
     const store = new TestStore({ ...shared, network: this.#network }, this.#network);
     this.#startedCount += 1;
     return store;

@@ -71,6 +71,6 @@ export function isObject(value: unknown): value is object {
 const decoder = new TextDecoder();
 
 /** Returns bytes as text. */
-export function textOf(value: Uint8Array): string {
+export function decodeUtf8(value: Uint8Array): string {
   return decoder.decode(value);
 }

@@ -1,7 +1,7 @@
 /** Increments with `min` or `max`: their requests, their sum within one transaction, and the error of a refused one. */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { outOfBoundsMessage, parseOutOfBoundsPosition } from '@quorate/proto/counter-bounds';
-import { textOf } from '../arguments/values.js';
+import { decodeUtf8 } from '../arguments/values.js';
 import { invalid, StoreError, withMessage } from '../common/errors.js';
 import type { Operation } from './backend.js';
 
@@ -48,7 +48,7 @@ export function isIncrement({ change }: Put): boolean {
 }
 
 export function amountOf({ value }: Put): number {
-  return value === undefined ? Number.NaN : Number(textOf(value));
+  return value === undefined ? Number.NaN : Number(decodeUtf8(value));
 }
 
 /**
@@ -88,7 +88,7 @@ export function withBoundedKey(error: unknown, request: MessageInit<TxnRequest>)
   if (!isOutOfBounds(error)) return error;
   const put = boundedIncrementsIn(request)[parseOutOfBoundsPosition(error.message) ?? -1]?.requestPut;
   if (put?.key === undefined) return error;
-  const key = textOf(put.key);
+  const key = decodeUtf8(put.key);
   const passed = put.min && put.max ? 'pass its min or max' : put.min ? 'fall below its min' : 'rise above its max';
   return Object.assign(withMessage(error, `${key} would ${passed}, so nothing was written`), { key });
 }

@@ -7,7 +7,7 @@
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
-import { type Bytes, textOf } from '../arguments/values.js';
+import { type Bytes, decodeUtf8 } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { CALL_TRACING, type CallEvent } from '../common/tracing.js';
 import type { Backend } from './backend.js';
@@ -15,7 +15,7 @@ import { op } from './operations.js';
 import { type AnyResult, isInTransactionScope, observersOf, sendObserved } from './transaction-scope.js';
 
 function eventOf(operation: string, key: Bytes | undefined): CallEvent {
-  return { operation, key: typeof key === 'object' ? textOf(key) : key };
+  return { operation, key: typeof key === 'object' ? decodeUtf8(key) : key };
 }
 
 function rangeEventOf({ key, rangeEnd }: MessageInit<RangeRequest>): CallEvent {

@@ -15,7 +15,7 @@ const HEALTHY_MS = 60_000;
  * Runs `attempt` until it resolves or one of `stops` is aborted. Each attempt's signal is aborted at its end, so that a
  * worker which it had started does not run beside that of the next attempt.
  */
-export async function repeat(
+export async function restartOnFailure(
   what: string,
   clock: Clock,
   pauseMsMax: number,

@@ -12,7 +12,7 @@ import {
   type Selecting,
 } from '../arguments/selection.js';
 import { checks } from '../arguments/store-checks.js';
-import { type Bytes, textOf } from '../arguments/values.js';
+import { type Bytes, decodeUtf8 } from '../arguments/values.js';
 import type {
   Backend,
   Condition,
@@ -191,7 +191,7 @@ export class Kv {
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
     const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE_CHECKS);
     const value = await runUpdate(this.#writes, op.merge(key, patch, { ttlMs }), call);
-    return JSON.parse(textOf(value)) as unknown;
+    return JSON.parse(decodeUtf8(value)) as unknown;
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
- * Lets one store's emulated writes (emulated-write.ts) of the same keys take turns. If n of them ran at once, each
- * round would have one winner, which makes n² attempts.
+ * Lets one store's emulated writes (emulated-write.ts) of the same keys run one at a time. If n of them ran at once,
+ * each round would have one winner, which makes n² attempts.
  *
  * A write that has lost to another process leaves the line, because against a stream of foreign writes, one attempt at
  * a time would commit less. It returns once it loses to a write of its own store.
@@ -19,16 +19,16 @@ const PAUSE_MS_MAX = 50;
 interface Line {
   writes: number;
   commits: number;
-  /** Number of turns that have ended without a response from the store. */
+  /** Number of attempts that have ended without a response from the store. */
   outages: number;
-  /** The end of the last turn that was given out, or undefined if that turn is over. */
+  /** The end of the last attempt that was queued, or undefined if that attempt is over. */
   last: Promise<void> | undefined;
 }
 
 /** Resolves with undefined after a conflict. */
 type Attempt<Result> = () => Promise<Result | undefined>;
 
-export class WriteTurns {
+export class EmulatedWriteQueue {
   readonly #backend: Pick<Backend, 'clock' | 'random'>;
   readonly #lines = new Map<string, Line>();
 
@@ -52,8 +52,8 @@ export class WriteTurns {
 
     try {
       for (let attempts = 1; ; attempts += 1) {
-        const waitsForTurn = attempts === 1 || line.commits > commitsBefore;
-        const result = await (waitsForTurn ? this.#inTurn(line, remaining, counted) : counted());
+        const isQueued = attempts === 1 || line.commits > commitsBefore;
+        const result = await (isQueued ? this.#enqueue(line, remaining, counted) : counted());
         if (result !== undefined) return result;
 
         const { signal } = remaining();
@@ -65,15 +65,15 @@ export class WriteTurns {
     }
   }
 
-  async #inTurn<Result>(line: Line, remaining: () => Bounds, attempt: Attempt<Result>): Promise<Result | undefined> {
+  async #enqueue<Result>(line: Line, remaining: () => Bounds, attempt: Attempt<Result>): Promise<Result | undefined> {
     const { last: before, outages } = line;
     let end!: () => void;
     const ended = new Promise<void>((resolve) => (end = resolve));
     // A write that gives up while it waits must not let the next one overtake those before it.
-    const turn = before?.then(() => ended) ?? ended;
-    line.last = turn;
-    void turn.then(() => {
-      if (line.last === turn) line.last = undefined;
+    const place = before?.then(() => ended) ?? ended;
+    line.last = place;
+    void place.then(() => {
+      if (line.last === place) line.last = undefined;
     });
 
     try {

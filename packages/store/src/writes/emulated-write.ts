@@ -12,7 +12,7 @@ import type { Bounds } from '../common/bounds.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import type { Leases } from '../leases/leases.js';
-import type { WriteTurns } from './emulated-write-queue.js';
+import type { EmulatedWriteQueue } from './emulated-write-queue.js';
 import { refusal } from './refused-keys.js';
 
 type Put = MessageInit<PutRequest>;
@@ -130,9 +130,9 @@ export class EmulatedWrite {
     this.#keys = this.#extendedPuts.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
-  async run(turns: WriteTurns): Promise<TxnResult> {
+  async run(queue: EmulatedWriteQueue): Promise<TxnResult> {
     try {
-      return await turns.run(this.#keys.map(keyIdOf).join(), this.#remaining, () => this.#attempt());
+      return await queue.run(this.#keys.map(keyIdOf).join(), this.#remaining, () => this.#attempt());
     } catch (error) {
       // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire
       // instead of revoking them.

@@ -15,7 +15,7 @@ import { Extension } from '../backend/extension.js';
 import { shareDeadline } from '../common/bounds.js';
 import type { Leases } from '../leases/leases.js';
 import { EmulatedWrite, type ValueCopy } from './emulated-write.js';
-import { WriteTurns } from './emulated-write-queue.js';
+import { EmulatedWriteQueue } from './emulated-write-queue.js';
 
 function isExtended({ requestPut, requestTxn }: Operation): boolean {
   if (requestTxn !== undefined) return hasExtensions(requestTxn);
@@ -40,13 +40,13 @@ export class ExtendedPuts {
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #extension: Extension;
-  readonly #turns: WriteTurns;
+  readonly #queue: EmulatedWriteQueue;
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
     this.#leases = leases;
     this.#extension = new Extension(backend.clock);
-    this.#turns = new WriteTurns(backend);
+    this.#queue = new EmulatedWriteQueue(backend);
   }
 
   /**
@@ -62,7 +62,7 @@ export class ExtendedPuts {
       const result = note === undefined ? await this.#extension.use(() => this.#backend.txn(request, call)) : undefined;
       if (result !== undefined) return result;
       const write = { request, extended: [...extensionsOf(request)], note, remaining };
-      return await new EmulatedWrite(this.#backend, this.#leases, write).run(this.#turns);
+      return await new EmulatedWrite(this.#backend, this.#leases, write).run(this.#queue);
     } catch (error) {
       throw withBoundedKey(error, request);
     }

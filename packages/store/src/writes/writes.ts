@@ -8,7 +8,7 @@
 import type { CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/store-checks.js';
-import { type Bytes, textOf } from '../arguments/values.js';
+import { type Bytes, decodeUtf8 } from '../arguments/values.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from '../backend/backend.js';
 import { op, when } from '../backend/operations.js';
 import { type Bounds, shareDeadline } from '../common/bounds.js';
@@ -262,12 +262,12 @@ export class Writes {
     // since been released.
     const marker = markerIn(results, context) ?? lockLost();
     const first = firstWriteOf(marker);
-    return { revision: first.revision, succeeded: textOf(marker.value).startsWith(TRUE), results: [], first };
+    return { revision: first.revision, succeeded: decodeUtf8(marker.value).startsWith(TRUE), results: [], first };
   }
 }
 
 function firstWriteOf({ createRevision, value }: KeyValue): FirstWrite {
-  return { revision: createRevision, note: textOf(value).slice(1), value: value.subarray(1) };
+  return { revision: createRevision, note: decodeUtf8(value).slice(1), value: value.subarray(1) };
 }
 
 interface OnceKeys {
@@ -296,7 +296,7 @@ function markerIn(results: readonly OperationResult[], { markers, digest, record
   const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
   const stored = record && found.at(-1);
   if (record !== undefined && stored !== undefined) {
-    const head = textOf(stored.value.subarray(0, 2 * DIGEST_CHARS));
+    const head = decodeUtf8(stored.value.subarray(0, 2 * DIGEST_CHARS));
     const inputs = [head.slice(DIGEST_CHARS), record.inputDigest];
     if (inputs[0] !== inputs[1] && !inputs.includes(NO_INPUT)) usedBefore('with another input');
     if (!head.startsWith(record.keysDigest)) usedBefore('for a write to other keys');
@@ -316,7 +316,7 @@ function usedBefore(how: string): never {
 }
 
 function nameOf({ key, revision }: Fence): string {
-  return `${revision} ${typeof key === 'string' ? key : textOf(key)}`;
+  return `${revision} ${typeof key === 'string' ? key : decodeUtf8(key)}`;
 }
 
 function fenceConditions({ key, revision }: Fence): readonly Condition[] {

@@ -97,7 +97,7 @@ tabTest(
     const context = await page.context().browser()?.newContext();
     const other = await (context ?? assert.fail()).newPage();
     await other.goto(await listen(t, (_request, response) => response.setHeader('content-type', 'text/html').end()));
-    const { revision } = store.door.header;
+    const { revision } = store.executor.header;
     const outcomes = await other.evaluate(`(async () => {
     const pause = (init) => fetch('${base}/api/1/queue/change', { method: 'POST', body: '{"name":"mail","change":"pause"}', ...init });
     const calls = await Promise.allSettled([pause({ headers: { 'quorate-ui': '1' } }), pause({ mode: 'no-cors' })]);
@@ -106,7 +106,7 @@ tabTest(
     return calls.map(({ status }) => status);
   })()`);
     assert.deepEqual(outcomes, ['rejected', 'rejected']);
-    assert.equal(store.door.header.revision, revision);
+    assert.equal(store.executor.header.revision, revision);
     assert.match(other.frames()[1]?.url() ?? '', /^chrome-error:/);
   },
 );

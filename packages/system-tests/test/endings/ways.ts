@@ -77,7 +77,7 @@ async function embedded(after: After): Promise<Way> {
     other: store,
     async stopMember(data) {
       directories.moveAway();
-      await new Promise<void>((resolve) => void store.door.onStop(resolve));
+      await new Promise<void>((resolve) => void store.executor.onStop(resolve));
       await directories.bringBack(data);
     },
     unnoticed: (work) => work(store),

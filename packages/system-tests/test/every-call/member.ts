@@ -52,7 +52,7 @@ function detailsOf(error: unknown): string {
 async function savedState(): Promise<Uint8Array> {
   const member = openStandalone();
   await member.kv.put('saved', 'value');
-  const snapshot = member.door.snapshot();
+  const snapshot = member.executor.snapshot();
   const pieces: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece);
   snapshot.release();
@@ -94,7 +94,7 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
     endpoints,
     nowhere: await listenNowhere(),
     members: () => member.cluster.status().members.map(({ id }) => id),
-    revision: () => member.door.header.revision,
+    revision: () => member.executor.header.revision,
     folder: () => {
       if (folders < FOLDERS_BEFORE_REUSE || random.chance(0.7)) folders += 1;
       return path.join(scratch, `folder-${folders - random.integer(2)}`);

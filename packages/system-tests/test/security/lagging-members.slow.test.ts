@@ -83,11 +83,11 @@ describe('authentication on a restarted member', () => {
     await laggard.kill('SIGTERM');
     await clientOf(t, others[0]).auth.enable();
     await restartAlone();
-    const doors = new ProtocolClients(t, { address: laggard.address });
+    const clients = new ProtocolClients(t, { address: laggard.address });
     const ask = (): Promise<readonly (string | number)[]> =>
       Promise.all([
-        ...ANONYMOUS_CALLS.map((one) => doors.keyApi(one)),
-        ...ANONYMOUS_ROWS.map((one) => doors.grpc(one)),
+        ...ANONYMOUS_CALLS.map((one) => clients.keyApi(one)),
+        ...ANONYMOUS_ROWS.map((one) => clients.grpc(one)),
       ]);
     // The wait for a leader counts ticks, so on a busy machine the time limit of an HTTP request may end first.
     const refusals = (await ask()).map((answer) => (answer === 504 ? 503 : answer));

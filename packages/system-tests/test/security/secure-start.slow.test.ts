@@ -145,8 +145,8 @@ it('an exposed member serves nobody while another has authentication disabled', 
 
 const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {
   const warnings: unknown[] = [];
-  const door = { rights: () => ({ auth: { isEnabled } }) };
-  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
+  const executor = { rights: () => ({ auth: { isEnabled } }) };
+  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), executor };
   const ports = { gate: { awaitsAuth: false }, etcdAddresses: ['localhost:1', address], requireCertificates };
   const log = { warn: (fields: { addresses: unknown }) => warnings.push(fields.addresses) };
   await secureStart(member as never, {} as never, ports, log as never);
@@ -186,8 +186,8 @@ for (const [whose, identity, commonName, outcome] of [
 
 it("quorate-etcd advises etcd's ways to secure an open port", async () => {
   let advice = '';
-  const door = { rights: () => ({ auth: { isEnabled: false } }) };
-  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
+  const executor = { rights: () => ({ auth: { isEnabled: false } }) };
+  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), executor };
   const ports = { gate: { awaitsAuth: false }, etcdAddresses: [':2379'], requireCertificates: false };
   const log = { warn: (fields: { advice: string }) => ({ advice } = fields) };
   await secureStart(member as never, {} as never, ports, log as never);

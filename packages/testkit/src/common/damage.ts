@@ -30,9 +30,9 @@ export function flipBitOf(text: string, dir: string, folder: 'wal' | 'snapshots'
 }
 
 /** Flips a bit of a key's value in a member's memory. Different `bit`s make members differ in different ways. */
-export function flipBitInMemory({ door }: Pick<Member, 'door'>, key: string, bit = 0): void {
+export function flipBitInMemory({ executor }: Pick<Member, 'executor'>, key: string, bit = 0): void {
   // The member's store returns a view of its memory.
-  const value = door.store().get(key)?.value;
+  const value = executor.store().get(key)?.value;
   if (value === undefined) throw new Error(`there is no key ${key}`);
   value[0] = (value[0] ?? 0) ^ (1 << bit);
 }

@@ -6,11 +6,11 @@ import assert from 'node:assert/strict';
 import { nodePlatform } from '@quorate/io/node';
 import {
   type LongWaiter,
-  privilegedDoor,
-  type ServedDoor,
+  privilegedExecutor,
+  type ServedExecutor,
   type TestWorld,
   testWorld,
-  UserDoor,
+  UserExecutor,
 } from '@quorate/member/serving';
 import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/state-machine';
 
@@ -20,18 +20,18 @@ const USER = 'anna';
  * Executes the embedding application's commands as USER. Compaction requires root, so it keeps the application's full
  * permissions.
  */
-class UnprivilegedDoor extends UserDoor {
-  readonly #privilegedDoor: ServedDoor;
+class UnprivilegedExecutor extends UserExecutor {
+  readonly #privilegedExecutor: ServedExecutor;
 
-  constructor(door: ServedDoor) {
-    super(door, { user: USER, revision: undefined });
-    this.#privilegedDoor = privilegedDoor(door);
+  constructor(executor: ServedExecutor) {
+    super(executor, { user: USER, revision: undefined });
+    this.#privilegedExecutor = privilegedExecutor(executor);
   }
 
   override put(command: Uint8Array, waiter: LongWaiter): void {
     const { operation, limits } = decodeCommand(nodePlatform, command);
-    const door = operation.kind === 'compact' ? this.#privilegedDoor : this;
-    door.execute({ operation, limits }, (result) => waiter.done(result), waiter.long);
+    const executor = operation.kind === 'compact' ? this.#privilegedExecutor : this;
+    executor.execute({ operation, limits }, (result) => waiter.done(result), waiter.long);
   }
 }
 
@@ -41,7 +41,7 @@ class UnprivilegedDoor extends UserDoor {
  */
 export function userWorld(ranges: readonly KeyRange[]): TestWorld {
   const world = testWorld();
-  const door = world.member.door as ServedDoor;
+  const executor = world.member.executor as ServedExecutor;
   const changes: readonly AuthChange[] = [
     { change: 'add-role', role: USER },
     ...ranges.map((range) => ({ change: 'grant-permission', role: USER, type: 'readwrite', ...range }) as const),
@@ -53,9 +53,9 @@ export function userWorld(ranges: readonly KeyRange[]): TestWorld {
   ];
 
   for (const change of changes) {
-    door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) =>
+    executor.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) =>
       assert.equal(result.ok && result.value.kind, 'auth'),
     );
   }
-  return { ...world, member: { door: new UnprivilegedDoor(door) } };
+  return { ...world, member: { executor: new UnprivilegedExecutor(executor) } };
 }

@@ -5,7 +5,7 @@ import { scryptSync } from 'node:crypto';
 import type { TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Member } from '@quorate/member';
-import { privilegedDoor } from '@quorate/member/serving';
+import { privilegedExecutor } from '@quorate/member/serving';
 import { SERVICES } from '@quorate/proto';
 import { Jwt } from '@quorate/server/internal';
 import { storeOf } from '../common/store-of.js';
@@ -63,13 +63,15 @@ export async function setUpAuth({
   member,
 }: {
   readonly address: string;
-  readonly member: Pick<Member, 'door'>;
+  readonly member: Pick<Member, 'executor'>;
 }): Promise<TokensByCaller> {
   const client = new Client({ endpoints: [address] });
   try {
     await addUsersAndEnableAuth(client, (user) => {
       const operation = { kind: 'auth', change: 'add-user', user, passwordHash: CHEAP_HASH } as const;
-      return new Promise((resolve) => privilegedDoor(member.door).execute({ operation, limits: undefined }, resolve));
+      return new Promise((resolve) =>
+        privilegedExecutor(member.executor).execute({ operation, limits: undefined }, resolve),
+      );
     });
     return await logInAndDeleteFormer(client);
   } finally {

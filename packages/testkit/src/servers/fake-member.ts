@@ -15,7 +15,7 @@ import {
   type Kv,
   type Limits,
   type Member,
-  type MemberDoor,
+  type MemberExecutor,
   type MemberInfo,
   type MemberMetrics,
   type MemberStatus,
@@ -58,14 +58,14 @@ export class FakeMember implements Member {
 
   /**
    * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes
-   * through `door` do not appear in `entries`.
+   * through `executor` do not appear in `entries`.
    */
-  readonly door: MemberDoor = this.#withFailures(openStandalone().door);
+  readonly executor: MemberExecutor = this.#withFailures(openStandalone().executor);
   /** Only the calls of the HTTP API work. */
   readonly kv: Kv = { ...this.servedKv(undefined), get: this.#get.bind(this) } as unknown as Kv;
 
-  servedKv(limits: Limits | undefined, callerDoor?: MemberDoor): ServedKv {
-    if (callerDoor !== undefined) return servedKvThrough(callerDoor, { limits });
+  servedKv(limits: Limits | undefined, callerExecutor?: MemberExecutor): ServedKv {
+    if (callerExecutor !== undefined) return servedKvThrough(callerExecutor, { limits });
     return {
       get: (key, options) => this.kv.get(key, options),
       put: async (key, value) => {
@@ -160,7 +160,7 @@ export class FakeMember implements Member {
     return Promise.resolve();
   }
 
-  #withFailures(door: MemberDoor): MemberDoor {
+  #withFailures(executor: MemberExecutor): MemberExecutor {
     const after = (kind: 'read' | 'write', failed: (failure: Failure) => void, then: () => void): void => {
       if (this.failureMode === 'none') then();
       else {
@@ -169,11 +169,11 @@ export class FakeMember implements Member {
         );
       }
     };
-    const calls: Pick<MemberDoor, 'execute' | 'read'> = {
-      execute: (command, done) => after('write', done, () => door.execute(command, done)),
-      read: (consistency, done) => after('read', done, () => door.read(consistency, done)),
+    const calls: Pick<MemberExecutor, 'execute' | 'read'> = {
+      execute: (command, done) => after('write', done, () => executor.execute(command, done)),
+      read: (consistency, done) => after('read', done, () => executor.read(consistency, done)),
     };
-    return Object.assign(Object.create(door), calls);
+    return Object.assign(Object.create(executor), calls);
   }
 
   async #get(key: Bytes, { consistency = 'linearizable' }: GetOptions = {}): Promise<KeyValue | undefined> {

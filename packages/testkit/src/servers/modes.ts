@@ -10,7 +10,7 @@ import { after, type TestContext, type TestOptions, test } from 'node:test';
 import type { CliIo } from '@quorate/cli/common/io';
 import { Client, type ClientOptions } from '@quorate/client';
 import { makeCertificate } from '@quorate/io/tls';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { type HttpTlsOptions, ServerTls } from '@quorate/server/internal';
 import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD } from '../index.js';
 import { CHEAP_HASH, PASSWORD } from './auth-server.js';
@@ -73,12 +73,12 @@ export class Mode {
   /** Starts a server in this process. */
   readonly runEtcd = async (t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> => {
     // Add root through the member's unwrapped API, because a test's wrapper may refuse every write.
-    let own: MemberDoor | undefined;
-    const door = (given: MemberDoor): MemberDoor => {
+    let own: MemberExecutor | undefined;
+    const executor = (given: MemberExecutor): MemberExecutor => {
       own = given;
-      return options.door?.(given) ?? given;
+      return options.executor?.(given) ?? given;
     };
-    const running = await runEtcd(t, { ...options, door, tls: await this.tls(t) });
+    const running = await runEtcd(t, { ...options, executor, tls: await this.tls(t) });
     await this.addRoot(own ?? assert.fail());
     return running;
   };
@@ -132,7 +132,7 @@ export class Mode {
   }
 
   /** Enables authentication, unless the mode is plain. */
-  async addRoot(door: MemberDoor): Promise<void> {
+  async addRoot(executor: MemberExecutor): Promise<void> {
     if (this.login === 'none') return;
     for (const change of [
       { change: 'add-user', user: 'root', passwordHash: CHEAP_HASH },
@@ -140,10 +140,10 @@ export class Mode {
       { change: 'enable', tokenKey: Buffer.alloc(32, 1) },
     ] as const) {
       await new Promise((resolve) =>
-        door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, resolve),
+        executor.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, resolve),
       );
     }
-    assert.ok(door.rights().auth.isEnabled);
+    assert.ok(executor.rights().auth.isEnabled);
   }
 }
 

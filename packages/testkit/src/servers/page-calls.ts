@@ -104,7 +104,7 @@ export type PrefixGrants = Readonly<Record<string, 'read' | 'write' | 'readwrite
 export async function addUsers(store: MemberStore, users: Readonly<Record<string, PrefixGrants>> = {}): Promise<void> {
   for (const [user, grants] of Object.entries<PrefixGrants>({ root: {}, ...users })) {
     const operation = { kind: 'auth', change: 'add-user', user: toStoredName(user), passwordHash: CHEAP_HASH } as const;
-    await new Promise((resolve) => store.door.execute({ operation, limits: undefined }, resolve));
+    await new Promise((resolve) => store.executor.execute({ operation, limits: undefined }, resolve));
     await store.auth.addRole(user);
     for (const [prefix, access] of Object.entries(grants)) await store.auth.grantPermission(user, access, { prefix });
     await store.auth.grantRole(user, user);

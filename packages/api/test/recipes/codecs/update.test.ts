@@ -250,7 +250,7 @@ test('the items of a deep copy keep their unknown fields', async () => {
 
 test('a copy gets the unknown fields of its own original', async () => {
   const place = z.object({ n });
-  const places = { home: { n: 1, door: 'a' }, work: { n: 2, door: 'b' } };
+  const places = { home: { n: 1, executor: 'a' }, work: { n: 2, executor: 'b' } };
   const swapped = await updated(z.object({ home: place, work: place }), places, ({ home, work }) => ({
     home: { ...work },
     work: { ...home },

@@ -1,7 +1,7 @@
 /** The Member wrapper returned to applications, which validates their arguments. */
 
 import { checks } from '@quorate/store/arguments';
-import type { BareMember, Cluster, MemberDoor } from '../interface/api.js';
+import type { BareMember, Cluster, MemberExecutor } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { CheckedCluster } from './cluster.js';
 
@@ -17,14 +17,14 @@ export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optio
 
 export class ValidatingMember implements BareMember {
   readonly cluster: Cluster;
-  readonly door: MemberDoor;
+  readonly executor: MemberExecutor;
   readonly stopped: Promise<Error | undefined>;
   readonly #member: BareMember;
 
   constructor(member: BareMember) {
     this.#member = member;
     this.cluster = new CheckedCluster(member.cluster);
-    this.door = member.door;
+    this.executor = member.executor;
     this.stopped = member.stopped;
   }
 

@@ -261,8 +261,8 @@ export interface OpenOptions extends OptionalTuning {
   /** Receives operational events, for example for logging. */
   readonly trace?: Trace | undefined;
   /**
-   * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected
-   * client may get no response. By default the error becomes an uncaught exception. @internal
+   * Receives errors thrown by callbacks that were passed to `member.executor`. The member keeps running, but the
+   * affected client may get no response. By default the error becomes an uncaught exception. @internal
    */
   readonly onFault?: ((error: unknown) => void) | undefined;
 }

@@ -7,20 +7,24 @@ import { messageOf } from '@quorate/common/message-of';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nextIteration } from '@quorate/io/node';
 import { invalid } from '@quorate/store/common';
-import { type MemberDoor, type StateSnapshot } from '../interface/api.js';
+import { type MemberExecutor, type StateSnapshot } from '../interface/api.js';
 import { isMemberError } from '../interface/member-errors.js';
 import type { SnapshotSummary } from '../start/restore.js';
 import { writeSnapshotFile } from './snapshot-file.js';
 
-export async function saveSnapshot(door: MemberDoor, file: string, overwrite: boolean): Promise<SnapshotSummary> {
+export async function saveSnapshot(
+  executor: MemberExecutor,
+  file: string,
+  overwrite: boolean,
+): Promise<SnapshotSummary> {
   await requireReplaceable(file, overwrite);
   if ((await stat(dirname(file)).catch((error: NodeJS.ErrnoException) => error.code)) === 'ENOENT') {
     // The system cannot follow `missing/../x.db`. A missing folder is no link, so the path can be shortened as text.
-    if (resolve(file) !== file) return await saveSnapshot(door, resolve(file), overwrite);
+    if (resolve(file) !== file) return await saveSnapshot(executor, resolve(file), overwrite);
     throw invalid(`cannot save the snapshot: the directory ${dirname(file)} does not exist`);
   }
 
-  const snapshot = door.snapshot();
+  const snapshot = executor.snapshot();
   try {
     const pieces = withDigestTrailer(piecesOf(snapshot));
     // Another process may create the file during the save.

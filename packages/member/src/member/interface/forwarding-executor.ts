@@ -1,15 +1,15 @@
 /**
- * The base of the doors that wrap another door. It forwards only the calls that take no arguments and touch no keys.
- * Every other call of MemberDoor may need a check, a permission or a wait, so the compiler makes each wrapper write its
- * own.
+ * The base of the executors that wrap another executor. It forwards only the calls that take no arguments and touch no
+ * keys. Every other call of MemberExecutor may need a check, a permission or a wait, so the compiler makes each wrapper
+ * write its own.
  */
-import type { MemberDoor } from './api.js';
+import type { MemberExecutor } from './api.js';
 
-export abstract class ForwardingDoor {
-  /** Private even at run time, because the wrapped door lacks the wrapper's checks. */
-  readonly #inner: () => MemberDoor;
+export abstract class ForwardingExecutor {
+  /** Private even at run time, because the wrapped executor lacks the wrapper's checks. */
+  readonly #inner: () => MemberExecutor;
 
-  constructor(inner: () => MemberDoor) {
+  constructor(inner: () => MemberExecutor) {
     this.#inner = inner;
   }
 
@@ -19,24 +19,24 @@ export abstract class ForwardingDoor {
 
   /** @internal */
   instances(): string[] | undefined {
-    return (this.#inner() as Partial<ForwardingDoor>).instances?.();
+    return (this.#inner() as Partial<ForwardingExecutor>).instances?.();
   }
 
   /** @internal */
   awaitsPromotion(): boolean | undefined {
-    return (this.#inner() as Partial<ForwardingDoor>).awaitsPromotion?.();
+    return (this.#inner() as Partial<ForwardingExecutor>).awaitsPromotion?.();
   }
 
   /** @internal */
   isRemoved(): boolean | undefined {
-    return (this.#inner() as Partial<ForwardingDoor>).isRemoved?.();
+    return (this.#inner() as Partial<ForwardingExecutor>).isRemoved?.();
   }
 
   timeMs(): number {
     return this.#inner().timeMs();
   }
 
-  quota(): ReturnType<MemberDoor['quota']> {
+  quota(): ReturnType<MemberExecutor['quota']> {
     return this.#inner().quota();
   }
 

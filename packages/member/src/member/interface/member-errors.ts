@@ -38,13 +38,15 @@ export function callError(failure: Failure, cause: Error | undefined): StoreErro
   return new StoreError(failure.code, failure.outcome, message, { cause });
 }
 
-/** Callback that resolves or rejects a promise with a result. With a `door`, an error says why its member stopped. */
+/**
+ * Callback that resolves or rejects a promise with a result. With an `executor`, an error says why its member stopped.
+ */
 export function promiseCallback<T>(
   resolve: (value: T) => void,
   reject: (error: Error) => void,
-  door?: { readonly haltError?: Error | undefined },
+  executor?: { readonly haltError?: Error | undefined },
 ): (result: Result<T>) => void {
-  return (result) => (result.ok ? resolve(result.value) : reject(callError(result, door?.haltError)));
+  return (result) => (result.ok ? resolve(result.value) : reject(callError(result, executor?.haltError)));
 }
 
 /** Builds the error reported when a member stops on its own. */

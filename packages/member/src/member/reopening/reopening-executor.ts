@@ -1,6 +1,6 @@
 /**
- * The door of a member that is replaced within its process (reopening-member.ts). During the repair, requests wait and
- * watches pause, as they do while a cluster elects a leader.
+ * The executor of a member that is replaced within its process (reopening-member.ts). During the repair, requests wait
+ * and watches pause, as they do while a cluster elects a leader.
  */
 
 import { StoreError } from '@quorate/api';
@@ -26,10 +26,10 @@ import {
   type WatchSink,
 } from '@quorate/state-machine';
 import type { LiveOptions } from '../arguments/live-options.js';
-import { type Consistency, type DoorHeader, type StateSnapshot, type StoreRights } from '../interface/api.js';
-import { ForwardingDoor } from '../interface/forwarding-executor.js';
+import { type Consistency, type ExecutorHeader, type StateSnapshot, type StoreRights } from '../interface/api.js';
+import { ForwardingExecutor } from '../interface/forwarding-executor.js';
 import type { Reports } from '../reports/reports.js';
-import type { LongWaiter, ServedDoor, ServedStore } from '../user-executor.js';
+import type { LongWaiter, ServedExecutor, ServedStore } from '../user-executor.js';
 import { ReopeningWatcher } from './reopening-watcher.js';
 
 /** Maximum number of requests that wait for a repair. */
@@ -37,20 +37,20 @@ const WAITING_MAX = 10_000;
 const BUSY = failure('busy', 'rejected', 'too many requests are waiting for this member to be repaired');
 const REPAIR_TIMED_OUT = failure('timeout', 'rejected', 'this member is being repaired');
 
-export interface ReopeningDoorOptions {
+export interface ReopeningExecutorOptions {
   readonly requestTimeoutMs: number;
   /** Receives errors thrown by callbacks. */
   readonly faulted: (error: unknown) => void;
 }
 
-/** The `Record` makes the compiler ask for each new method of a member's door. */
-export class ReopeningDoor
-  extends ForwardingDoor
-  implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor
+/** The `Record` makes the compiler ask for each new method of a member's executor. */
+export class ReopeningExecutor
+  extends ForwardingExecutor
+  implements Record<Exclude<keyof ServedExecutor, 'user' | 'awaitsRepair'>, unknown>, ServedExecutor
 {
-  readonly header: DoorHeader;
-  readonly #options: ReopeningDoorOptions;
-  #door: ServedDoor;
+  readonly header: ExecutorHeader;
+  readonly #options: ReopeningExecutorOptions;
+  #executor: ServedExecutor;
   /** The requests that wait, or undefined unless a repair is under way or has failed. */
   #waiting: Set<() => void> | undefined;
   /** The revision that the member had reached when the repair began. */
@@ -63,14 +63,14 @@ export class ReopeningDoor
   #stopListeners: Set<() => void> | undefined = new Set();
   #repairError: Error | undefined;
 
-  constructor(door: ServedDoor, options: ReopeningDoorOptions) {
-    super(() => this.#door);
+  constructor(executor: ServedExecutor, options: ReopeningExecutorOptions) {
+    super(() => this.#executor);
     this.#options = options;
-    this.#door = door;
+    this.#executor = executor;
 
-    const currentHeader = (): DoorHeader => this.#door.header;
+    const currentHeader = (): ExecutorHeader => this.#executor.header;
     this.header = {
-      clusterId: door.header.clusterId,
+      clusterId: executor.header.clusterId,
       get memberId(): number {
         return currentHeader().memberId;
       },
@@ -82,29 +82,29 @@ export class ReopeningDoor
       },
     };
 
-    this.switchTo(door);
+    this.switchTo(executor);
   }
 
   get fileLoss(): Error | undefined {
-    return this.#door.fileLoss;
+    return this.#executor.fileLoss;
   }
 
   get haltError(): Error | undefined {
-    return this.#door.haltError ?? this.#repairError;
+    return this.#executor.haltError ?? this.#repairError;
   }
 
   /** Switches to a new member. Requests go on waiting until resume(). */
-  switchTo(door: ServedDoor): void {
-    this.#door = door;
-    if (this.#configured !== undefined) door.configure?.(this.#configured);
-    door.onLeaderChange((leaderId) => this.#notifyLeaderChange(leaderId));
-    door.onStop(() => (door.awaitsRepair === true ? this.#pause() : this.stop()));
+  switchTo(executor: ServedExecutor): void {
+    this.#executor = executor;
+    if (this.#configured !== undefined) executor.configure?.(this.#configured);
+    executor.onLeaderChange((leaderId) => this.#notifyLeaderChange(leaderId));
+    executor.onStop(() => (executor.awaitsRepair === true ? this.#pause() : this.stop()));
   }
 
   /** Ends the repair. The new member must have caught up, or reads would go back in time. */
   resume(): void {
     if (this.#waiting === undefined || this.#stopListeners === undefined) return;
-    for (const watcher of this.#watchers) this.#callSafely(() => watcher.attach(this.#door));
+    for (const watcher of this.#watchers) this.#callSafely(() => watcher.attach(this.#executor));
     const waiting = this.#waiting;
     this.#waiting = undefined;
     for (const release of waiting) this.#callSafely(release);
@@ -122,7 +122,7 @@ export class ReopeningDoor
 
   execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
     if (this.#waiting === undefined) {
-      this.#door.execute(command, done, long);
+      this.#executor.execute(command, done, long);
       return;
     }
     // The caller may reuse the command's buffers.
@@ -131,60 +131,60 @@ export class ReopeningDoor
   }
 
   put(command: Uint8Array, waiter: LongWaiter): void {
-    if (this.#waiting === undefined) this.#door.put(command, waiter);
+    if (this.#waiting === undefined) this.#executor.put(command, waiter);
     else this.#putLater(command, waiter);
   }
 
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void {
-    if (this.#waiting === undefined) this.#door.read(consistency, done);
+    if (this.#waiting === undefined) this.#executor.read(consistency, done);
     else this.#readLater(consistency, done);
   }
 
   hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void {
-    if (this.#waiting === undefined) this.#door.hash(revision, done);
+    if (this.#waiting === undefined) this.#executor.hash(revision, done);
     else this.#wait(() => this.hash(revision, done), done);
   }
 
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const watcher = new ReopeningWatcher(options, sink, this.#watchers);
-    if (this.#waiting === undefined) watcher.attach(this.#door);
+    if (this.#waiting === undefined) watcher.attach(this.#executor);
     else watcher.detach(this.#lastRevision);
     this.#watchers.add(watcher);
     return watcher;
   }
 
   configure(changes: LiveOptions): void {
-    this.#door.configure?.(changes);
+    this.#executor.configure?.(changes);
     this.#configured = { ...this.#configured, ...changes };
   }
 
-  snapshot(encode?: Parameters<ServedDoor['snapshot']>[0]): StateSnapshot {
+  snapshot(encode?: Parameters<ServedExecutor['snapshot']>[0]): StateSnapshot {
     if (this.#waiting !== undefined) throw new StoreError('busy', 'rejected', REPAIR_TIMED_OUT.message);
-    return this.#door.snapshot(encode);
+    return this.#executor.snapshot(encode);
   }
 
   get behind(): Behind | undefined {
-    return this.#waiting === undefined ? this.#door.behind : 'joining';
+    return this.#waiting === undefined ? this.#executor.behind : 'joining';
   }
 
   get hasPeers(): boolean | undefined {
-    return this.#door.hasPeers;
+    return this.#executor.hasPeers;
   }
 
   get reports(): Reports | undefined {
-    return this.#door.reports;
+    return this.#executor.reports;
   }
 
   store(): ServedStore {
-    return this.#door.store();
+    return this.#executor.store();
   }
 
   rights(): StoreRights {
-    return this.#door.rights();
+    return this.#executor.rights();
   }
 
   historyRoomOf(revision: number): HistoryRoom | undefined {
-    return this.#door.historyRoomOf?.(revision);
+    return this.#executor.historyRoomOf?.(revision);
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
@@ -203,13 +203,13 @@ export class ReopeningDoor
    * watch events back.
    */
   onQuarantine(listener: () => void): () => void {
-    return (this.#waiting === undefined ? this.#door.onQuarantine?.(listener) : undefined) ?? ((): void => {});
+    return (this.#waiting === undefined ? this.#executor.onQuarantine?.(listener) : undefined) ?? ((): void => {});
   }
 
   #pause(): void {
     if (this.#waiting !== undefined || this.#stopListeners === undefined) return;
     this.#waiting = new Set();
-    this.#lastRevision = this.#door.header.revision;
+    this.#lastRevision = this.#executor.header.revision;
     for (const watcher of this.#watchers) watcher.detach();
     this.#notifyLeaderChange(0);
   }

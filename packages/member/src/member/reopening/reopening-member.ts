@@ -12,22 +12,25 @@ import { deferredErrorHandler } from '../executor.js';
 import { type BareMember, type Cluster } from '../interface/api.js';
 import type { MemberMetrics } from '../interface/metrics.js';
 import { open } from '../member.js';
-import { servedDoor } from '../privileged-executor.js';
-import { ReopeningDoor } from './reopening-executor.js';
+import { servedExecutor } from '../privileged-executor.js';
+import { ReopeningExecutor } from './reopening-executor.js';
 
 /** Like open(), but the result outlasts the member's repairs. */
 export async function openReopeningMember(options: OpenOptions): Promise<BareMember> {
   const { peer, repair, stopsForRepair, requestTimeoutMs, onFault } = memberSettings(options);
   const first = await open(options);
   if (peer === undefined || !repair || stopsForRepair) return first;
-  const door = new ReopeningDoor(servedDoor(first.door), { requestTimeoutMs, faulted: deferredErrorHandler(onFault) });
-  const member = new ReopeningMember(first, door, (signal) => open({ ...options, signal }));
+  const executor = new ReopeningExecutor(servedExecutor(first.executor), {
+    requestTimeoutMs,
+    faulted: deferredErrorHandler(onFault),
+  });
+  const member = new ReopeningMember(first, executor, (signal) => open({ ...options, signal }));
   return new ValidatingMember(member);
 }
 
 class ReopeningMember implements BareMember {
   readonly cluster: Cluster;
-  readonly door: ReopeningDoor;
+  readonly executor: ReopeningExecutor;
   readonly stopped: Promise<Error | undefined>;
   readonly #reopen: (signal: AbortSignal) => Promise<BareMember>;
   readonly #closing = new AbortController();
@@ -36,10 +39,10 @@ class ReopeningMember implements BareMember {
   #replaced: Promise<boolean> = Promise.resolve(false);
   #error: Error | undefined;
 
-  constructor(first: BareMember, door: ReopeningDoor, reopen: (signal: AbortSignal) => Promise<BareMember>) {
+  constructor(first: BareMember, executor: ReopeningExecutor, reopen: (signal: AbortSignal) => Promise<BareMember>) {
     this.#member = first;
     this.#reopen = reopen;
-    this.door = door;
+    this.executor = executor;
     this.cluster = forwardingProxy(() => CheckedCluster.direct(this.#member.cluster));
     this.stopped = this.#run();
   }
@@ -55,7 +58,7 @@ class ReopeningMember implements BareMember {
         await this.#member.ready();
         return;
       } catch (error) {
-        if (servedDoor(this.#member.door).awaitsRepair !== true && replaced === this.#replaced) throw error;
+        if (servedExecutor(this.#member.executor).awaitsRepair !== true && replaced === this.#replaced) throw error;
         if (!(await replaced)) throw this.#error ?? error;
       }
     }
@@ -70,14 +73,14 @@ class ReopeningMember implements BareMember {
   async #run(): Promise<Error | undefined> {
     do this.#replaced = this.#replace();
     while (await this.#replaced);
-    this.door.stop(this.#error);
+    this.executor.stop(this.#error);
     return this.#error;
   }
 
   async #replace(): Promise<boolean> {
     const { signal } = this.#closing;
     this.#error = await this.#member.stopped;
-    if (servedDoor(this.#member.door).awaitsRepair !== true) return false;
+    if (servedExecutor(this.#member.executor).awaitsRepair !== true) return false;
 
     try {
       signal.throwIfAborted();
@@ -87,11 +90,11 @@ class ReopeningMember implements BareMember {
       return false;
     }
 
-    this.door.switchTo(servedDoor(this.#member.door));
+    this.executor.switchTo(servedExecutor(this.#member.executor));
     if (signal.aborted) void this.#member.close();
     // The next call of this method handles a member that stops before it is ready.
     this.#member.ready().then(
-      () => this.door.resume(),
+      () => this.executor.resume(),
       () => {},
     );
     return true;

@@ -1,6 +1,6 @@
 /** A watcher that goes on at the next member after a repair, from the first revision that it has not delivered. */
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/state-machine';
-import type { MemberDoor } from '../interface/api.js';
+import type { MemberExecutor } from '../interface/api.js';
 
 export class ReopeningWatcher implements Watcher {
   #options: WatchOptions;
@@ -49,8 +49,8 @@ export class ReopeningWatcher implements Watcher {
     this.#watcher?.close();
   }
 
-  attach(door: MemberDoor): void {
-    this.#watcher = door.watch(this.#options, this.#sink);
+  attach(executor: MemberExecutor): void {
+    this.#watcher = executor.watch(this.#options, this.#sink);
   }
 
   /**

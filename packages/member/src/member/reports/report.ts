@@ -113,8 +113,8 @@ export interface MemberReport {
 }
 
 const isNumber: JsonCheck = (value) => typeof value === 'number';
-const isObject: JsonCheck = (value) => typeof value === 'object' && value !== null;
-const areNumbers: JsonCheck = (value) => isObject(value) && Object.values(value as object).every(isNumber);
+const isObjectOrArray: JsonCheck = (value) => typeof value === 'object' && value !== null;
+const areNumbers: JsonCheck = (value) => isObjectOrArray(value) && Object.values(value as object).every(isNumber);
 
 function listOf<Item>(shape: JsonShape<Item>): JsonCheck {
   return (value) => Array.isArray(value) && value.every((item) => hasShape(item, shape));
@@ -170,7 +170,7 @@ const STATUS_SHAPE: JsonShape<ReportedStatus> = {
   check: [(value) => hasShape(value, CHECK_STATUS)],
   forces: [listOf<{ timeMs: number; revision: number }>({ timeMs: isInteger, revision: isInteger })],
   matchIndex: areNumbers,
-  backup: [isObject],
+  backup: [isObjectOrArray],
   hasBackupEnded: [isFlag],
 };
 
@@ -208,7 +208,7 @@ const REPORT_SHAPE: JsonShape<MemberReport> = {
     }),
   ],
   leaderships: listOf<Leadership>({ term: isInteger, leaderId: isNumber, fromAgoMs: isNumber, toAgoMs: [isNumber] }),
-  events: listOf<JournalEvent>({ number: isInteger, agoMs: isNumber, name: isText, data: isObject }),
+  events: listOf<JournalEvent>({ number: isInteger, agoMs: isNumber, name: isText, data: isObjectOrArray }),
   server: [
     (value) =>
       hasShape<ServerReport>(value, {

@@ -50,13 +50,13 @@ describe('[D6] an embedded member whose data has diverged', () => {
     const calls = Promise.all([store.kv.get('key', { consistency: 'serializable' }), store.kv.put('w/waited', '')]);
     const ready = store.ready();
     await assert.rejects(store.kv.get('key', { deadlineMs: 1 }), { kind: 'unavailable' });
-    assert.throws(() => store.door.snapshot(), { code: 'busy' });
+    assert.throws(() => store.executor.snapshot(), { code: 'busy' });
     goOn();
 
     assert.equal(String((await calls)[0]?.value), VALUE);
     await ready;
     await members.returned(2, formerId);
-    assert.equal(store.door.header.memberId, store.cluster.status().id);
+    assert.equal(store.executor.header.memberId, store.cluster.status().id);
     assert.equal(store.cluster.status().quotaBytes, 2 ** 25 + 1);
     await (await waiter).release();
     assert.equal(held.signal.aborted, false);

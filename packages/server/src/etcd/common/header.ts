@@ -1,22 +1,22 @@
 /** The header of every response: cluster, member, revision and term. */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { ResponseHeader } from '@quorate/proto';
 
 /** Creates response headers. Caches the cluster id and member id as 64-bit integers. */
 export class Headers {
-  readonly #door: MemberDoor;
+  readonly #executor: MemberExecutor;
   readonly #clusterId: bigint;
   readonly #memberId: bigint;
   /** The cluster id and member id, pre-encoded as protobuf. */
   readonly #encodedIds: Uint8Array;
   #responseBuffer = new Uint8Array(0);
 
-  constructor(door: MemberDoor) {
-    this.#door = door;
-    this.#clusterId = BigInt(door.header.clusterId);
-    this.#memberId = BigInt(door.header.memberId);
+  constructor(executor: MemberExecutor) {
+    this.#executor = executor;
+    this.#clusterId = BigInt(executor.header.clusterId);
+    this.#memberId = BigInt(executor.header.memberId);
     this.#encodedIds = ResponseHeader.encode({ clusterId: this.#clusterId, memberId: this.#memberId });
   }
 
@@ -33,7 +33,7 @@ export class Headers {
    * this method is called again.
    */
   encodeEmptyResponse(revision: number): Uint8Array {
-    const { raftTerm } = this.#door.header;
+    const { raftTerm } = this.#executor.header;
     const revisionAt = 2 + this.#encodedIds.length;
     const termAt = revisionAt + varintFieldBytes(revision);
     const end = termAt + varintFieldBytes(raftTerm);
@@ -52,12 +52,12 @@ export class Headers {
   }
 
   /** Builds a response header for `revision`, which defaults to the store's current revision [E4]. */
-  now(revision: number = this.#door.header.revision): ResponseHeader {
+  now(revision: number = this.#executor.header.revision): ResponseHeader {
     return {
       clusterId: this.#clusterId,
       memberId: this.#memberId,
       revision,
-      raftTerm: this.#door.header.raftTerm,
+      raftTerm: this.#executor.header.raftTerm,
     };
   }
 }

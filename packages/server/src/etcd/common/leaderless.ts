@@ -7,9 +7,9 @@ const LEADERLESS_ELECTIONS = 3;
 /**
  * Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait.
  */
-export function whenLeaderless({ door, settings }: EtcdDependencies, lost: () => void): () => void {
+export function whenLeaderless({ executor, settings }: EtcdDependencies, lost: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
-  const end = door.onLeaderChange((leaderId) => {
+  const end = executor.onLeaderChange((leaderId) => {
     clearTimeout(timer);
     timer = leaderId === 0 ? setTimeout(lost, LEADERLESS_ELECTIONS * settings.electionMs) : undefined;
   });

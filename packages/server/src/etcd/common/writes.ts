@@ -17,8 +17,8 @@ const REQUEST_IDS_UNSUPPORTED: RpcFailure = {
   message: `etcdserver: a request id needs cluster version ${SINCE.sessions}`,
 };
 
-function sessionLostFailure({ door }: EtcdDependencies): RpcFailure {
-  const message = sessionLostMessage(uncheckedStoreOf(door).deduplicator.newSessionStartMs(door.user));
+function sessionLostFailure({ executor }: EtcdDependencies): RpcFailure {
+  const message = sessionLostMessage(uncheckedStoreOf(executor).deduplicator.newSessionStartMs(executor.user));
   return { ...storeFailure('session-lost'), message };
 }
 
@@ -26,7 +26,7 @@ function sessionLostFailure({ door }: EtcdDependencies): RpcFailure {
 export function requestIdFailure(deps: EtcdDependencies, requestId: WireRequestId | undefined): RpcFailure | undefined {
   if (requestId === undefined) return undefined;
   if (requestId.clusterId !== 0n && requestId.clusterId !== deps.headers.clusterId) return sessionLostFailure(deps);
-  return uncheckedStoreOf(deps.door).clusterVersion < SINCE.sessions ? REQUEST_IDS_UNSUPPORTED : undefined;
+  return uncheckedStoreOf(deps.executor).clusterVersion < SINCE.sessions ? REQUEST_IDS_UNSUPPORTED : undefined;
 }
 
 /** Returns the failure of a write that the store has refused. */
@@ -49,7 +49,7 @@ export function executeWrite(
 ): void {
   const failure = requestIdFailure(deps, requestId);
   if (failure !== undefined) return reply.fail(failure);
-  deps.door.execute(
+  deps.executor.execute(
     { operation, limits: undefined, requestId },
     (result) => {
       if (!result.ok) reply.fail(writeFailure(result));

@@ -101,10 +101,10 @@ export class Candidates {
       done(succeeded(lease));
       return;
     }
-    const { door, settings } = this.#deps;
+    const { executor, settings } = this.#deps;
     const ttlSeconds = Math.max(SESSION_TTL_SECONDS, ttlSecondsMin(settings.electionMs));
     const operation = { kind: 'lease-grant', lease: randomLeaseId(), ttlSeconds, timeMs: 0 } as const;
-    door.execute({ operation, limits: undefined }, (result) => {
+    executor.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) done(failed(memberFailure(result)));
       else if (result.value.kind === 'error') done(failed(storeFailure(result.value.code)));
       else done(succeeded(operation.lease));
@@ -121,7 +121,7 @@ export class Candidates {
     done: ResultCallback<TxnResponse>,
   ): void {
     const operation = { kind: 'txn', compares: [compare], success: then, failure: otherwise } as const;
-    this.#deps.door.execute({ operation, limits: undefined }, (result) => {
+    this.#deps.executor.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) done(failed(memberFailure(result)));
       else if (result.value.kind === 'txn') done(succeeded(result.value));
       else if (result.value.kind === 'error') done(failed(storeFailure(result.value.code)));
@@ -134,10 +134,10 @@ export class Candidates {
     done: ResultCallback<KeyValue | undefined>,
     reply?: Pick<Reply<never>, 'whenCapacity'>,
   ): void {
-    const { door } = this.#deps;
-    door.read('linearizable', (result) => {
+    const { executor } = this.#deps;
+    executor.read('linearizable', (result) => {
       const find = (): void => {
-        const response = door.store().range(range);
+        const response = executor.store().range(range);
         if (response.kind === 'error') done(failed(storeFailure(response.code)));
         else done(succeeded(response.keyValues[0]));
       };
@@ -209,13 +209,13 @@ export class CandidateWait {
    * missed.
    */
   #watch(key: Key): void {
-    const { door } = this.#deps;
-    if (!door.canWatch) {
+    const { executor } = this.#deps;
+    if (!executor.canWatch) {
       this.#end(failed(etcdFailure('TooManyRequests')));
       return;
     }
 
-    const watcher = door.watch(
+    const watcher = executor.watch(
       { key, rangeEnd: undefined, startRevision: 0, previous: false, noPut: true, noDelete: false },
       {
         events: () => {

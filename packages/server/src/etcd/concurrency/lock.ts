@@ -47,13 +47,13 @@ export class LockService {
   }
 
   #unlock(request: UnlockRequest, reply: Reply<UnlockResponse>): void {
-    const { door, headers } = this.#deps;
+    const { executor, headers } = this.#deps;
     if (request.key.length === 0) {
       reply.fail(failed(etcdFailure('EmptyKey')).failure);
       return;
     }
     const operation = deletionOf(keyOf(request.key));
-    door.execute({ operation, limits: undefined }, (result) => {
+    executor.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) reply.fail(failed(memberFailure(result)).failure);
       else if (result.value.kind === 'error') reply.fail(failed(storeFailure(result.value.code)).failure);
       else reply.ok({ header: headers.now(result.value.revision) });

@@ -133,13 +133,13 @@ export class Observation {
   ): void {
     // The client may have disconnected during the send.
     if (this.#isEnded) return;
-    const { door } = this.#deps;
-    if (!door.canWatch) {
+    const { executor } = this.#deps;
+    if (!executor.canWatch) {
       this.#fail(etcdFailure('TooManyRequests'));
       return;
     }
     const sink = { events, compacted: () => this.#lookUpLeader() };
-    this.#watcher = door.watch({ startRevision: 0, ...options, previous: false }, sink);
+    this.#watcher = executor.watch({ startRevision: 0, ...options, previous: false }, sink);
   }
 
   #fail(failure: RpcFailure): void {

@@ -21,8 +21,8 @@ import { keyOf, rangeEndOf } from '../common/translate.js';
 import { candidatePrefix, candidateRangeEnd } from '../concurrency/candidates.js';
 
 /**
- * The checks that a method needs besides those of UserDoor (user-door.ts), which authorizes each operation on the
- * store.
+ * The checks that a method needs besides those of UserExecutor (user-executor.ts), which authorizes each operation on
+ * the store.
  */
 export interface MethodPolicy {
   /** Set if the method ignores the call's credentials. */

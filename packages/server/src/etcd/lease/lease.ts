@@ -1,5 +1,5 @@
 /** Implements etcd's Lease service ([E27] to [E30]). */
-import { turns } from '@quorate/grpc/serving';
+import { eventLoopBudget } from '@quorate/grpc/serving';
 import { randomLeaseId } from '@quorate/member/serving';
 import {
   type LeaseGrantRequest,
@@ -99,7 +99,7 @@ export class LeaseService {
 
   /** Lease deadlines are replicated, so any up-to-date member can serve this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
-    this.#deps.door.read('linearizable', (result) => {
+    this.#deps.executor.read('linearizable', (result) => {
       const response = (): void => (result.ok ? reply.ok(this.#timeLeft(request)) : reply.fail(memberFailure(result)));
       if (request.keys) runThrottled(reply, response);
       else response();
@@ -107,36 +107,36 @@ export class LeaseService {
   }
 
   #timeLeft({ ID, keys: withKeys, ofKey }: LeaseTimeToLiveRequest): LeaseTimeToLiveResponse {
-    const { door, headers } = this.#deps;
+    const { executor, headers } = this.#deps;
     const header = headers.now();
-    const lease = door.store().lease(ID);
+    const lease = executor.store().lease(ID);
     // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants
     // some extra time (renewals.ts).
-    const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
+    const leftMs = Math.min((lease?.deadlineMs ?? 0) - executor.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
     // Report an expired lease as missing, even if it has not been revoked yet [E30].
     if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [], ofKey: false };
 
-    const keys = withKeys ? door.store().leaseKeys(ID).map(keyBytes) : [];
+    const keys = withKeys ? executor.store().leaseKeys(ID).map(keyBytes) : [];
     return {
       header,
       ID,
       TTL: Math.floor(leftMs / 1000),
       grantedTTL: lease.ttlSeconds,
       keys,
-      ofKey: ofKey && lease.ttlMs !== undefined && door.store().leaseKeyCount(ID) <= 1,
+      ofKey: ofKey && lease.ttlMs !== undefined && executor.store().leaseKeyCount(ID) <= 1,
     };
   }
 
   #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {
-    const { door, headers } = this.#deps;
-    door.read('linearizable', (result) => {
+    const { executor, headers } = this.#deps;
+    executor.read('linearizable', (result) => {
       if (!result.ok) {
         runThrottled(reply, () => reply.fail(memberFailure(result)));
         return;
       }
 
       runThrottled(reply, () => {
-        const leases = door
+        const leases = executor
           .store()
           .leases()
           .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? fromStoredName(user) : '' }));
@@ -151,7 +151,9 @@ export class LeaseService {
  * because the permission check before any response may visit all keys of the leases.
  */
 function runThrottled(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
-  reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => runThrottled(reply, list)) : turns.run(list)));
+  reply.whenCapacity(() =>
+    eventLoopBudget.isSpent ? eventLoopBudget.wait(() => runThrottled(reply, list)) : eventLoopBudget.run(list),
+  );
 }
 
 /** Maximum renewals in flight per stream. */
@@ -261,9 +263,9 @@ class KeepAlive {
   }
 
   #respond({ encoded }: RenewalResponse): void {
-    const { headers, door } = this.#deps;
+    const { headers, executor } = this.#deps;
     this.#responsesSent += 1;
-    if (!this.#stream.sendEncoded(encoded, headers.encodeEmptyResponse(door.header.revision))) this.#isFull = true;
+    if (!this.#stream.sendEncoded(encoded, headers.encodeEmptyResponse(executor.header.revision))) this.#isFull = true;
   }
 
   #send(): void {

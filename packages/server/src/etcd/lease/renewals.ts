@@ -27,7 +27,7 @@ function now(): ClockReadings {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-type RenewalsDependencies = Pick<EtcdDependencies, 'door' | 'cluster' | 'checkPermission' | 'loggedRenewals'>;
+type RenewalsDependencies = Pick<EtcdDependencies, 'executor' | 'cluster' | 'checkPermission' | 'loggedRenewals'>;
 
 export class Renewals {
   readonly #deps: RenewalsDependencies;
@@ -50,10 +50,10 @@ export class Renewals {
       return;
     }
 
-    const { door } = this.#deps;
-    if (door.isCurrentLeader()) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
+    const { executor } = this.#deps;
+    if (executor.isCurrentLeader()) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
     else {
-      door.read('linearizable', (result) => {
+      executor.read('linearizable', (result) => {
         if (result.ok) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
         else this.#renewThroughLog(lease, requestedAt, done);
       });
@@ -61,13 +61,13 @@ export class Renewals {
   }
 
   #renewLocally(lease: LeaseId, ttlSeconds: number, requestedAt: ClockReadings, done: ResultCallback): void {
-    const { door } = this.#deps;
+    const { executor } = this.#deps;
     if (!this.#hasSlackLeft(lease, ttlSeconds)) {
       this.#renewThroughLog(lease, requestedAt, done);
       return;
     }
-    door.countRenewal();
-    done({ ok: true, value: { kind: 'lease', revision: door.header.revision, lease, ttlSeconds } });
+    executor.countRenewal();
+    done({ ok: true, value: { kind: 'lease', revision: executor.header.revision, lease, ttlSeconds } });
   }
 
   /**
@@ -75,9 +75,9 @@ export class Renewals {
    * permission to renew it. Returns false for a lease that was revoked and granted again.
    */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
-    const { door, checkPermission: refusalOf } = this.#deps;
-    const info = door.store().lease(lease);
-    if (info?.ttlSeconds !== ttlSeconds || info.deadlineMs - door.timeMs() <= 1000 * ttlSeconds) return false;
+    const { executor, checkPermission: refusalOf } = this.#deps;
+    const info = executor.store().lease(lease);
+    if (info?.ttlSeconds !== ttlSeconds || info.deadlineMs - executor.timeMs() <= 1000 * ttlSeconds) return false;
     return refusalOf?.({ kind: 'lease-renew', lease, timeMs: 0 }, undefined, 'denied') === undefined;
   }
 
@@ -87,7 +87,7 @@ export class Renewals {
     // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it
     // still will when the renewal is applied, because the version never decreases.
     const hasSlack = this.#clusterSupportsSlack();
-    this.#deps.door.execute({ operation, limits: undefined }, (result) => {
+    this.#deps.executor.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease') {
         this.#logged.add(lease, requestedAt, result.value.ttlSeconds);
       }

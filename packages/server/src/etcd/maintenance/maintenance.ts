@@ -78,9 +78,9 @@ export class MaintenanceService {
 
   /** Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. */
   #snapshot(call: CallContext): StateSnapshot {
-    const { door, settings } = this.#deps;
+    const { executor, settings } = this.#deps;
     const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
-    return door.snapshot(isForEtcd ? etcdDatabaseOf : undefined);
+    return executor.snapshot(isForEtcd ? etcdDatabaseOf : undefined);
   }
 
   #status(request: StatusRequest): StatusResponse {
@@ -121,12 +121,12 @@ export class MaintenanceService {
    */
   #wallTimeOf(revision: number): number {
     if (revision <= 0) return 0;
-    const store = this.#deps.door.store();
+    const store = this.#deps.executor.store();
     return revision > store.revision ? 0 : (store.dates?.dateOf(revision) ?? 0);
   }
 
   #alarm(request: AlarmRequest, reply: Reply<AlarmResponse>): void {
-    const { door, headers } = this.#deps;
+    const { executor, headers } = this.#deps;
     const alarm = alarmKindOf(request.alarm);
     if (request.action === 'GET') {
       this.#alarms(alarm, reply);
@@ -140,7 +140,7 @@ export class MaintenanceService {
 
     const action = request.action === 'ACTIVATE' ? 'activate' : 'deactivate';
     const operation = { kind: 'alarm', action, alarm, member: memberIdOf(request.memberID) } as const;
-    door.execute({ operation, limits: undefined }, (result) => {
+    executor.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else if (result.value.kind === 'alarm') {
@@ -151,15 +151,15 @@ export class MaintenanceService {
 
   /** Lists the alarms of the given kind, or all alarms if `kind` is undefined. The read is linearizable, as in etcd. */
   #alarms(kind: AlarmKind | undefined, reply: Reply<AlarmResponse>): void {
-    const { door, headers } = this.#deps;
-    door.read('linearizable', (result) => {
+    const { executor, headers } = this.#deps;
+    executor.read('linearizable', (result) => {
       const failure = failureToCatchUp(result);
       if (failure !== undefined) {
         reply.fail(memberFailure(failure));
         return;
       }
       reply.whenCapacity(() => {
-        const alarms = door.store().alarms();
+        const alarms = executor.store().alarms();
         const asked = kind === undefined ? alarms : alarms.filter(({ alarm }) => alarm === kind);
         reply.ok({ header: headers.now(), alarms: asked.map(alarmMessage) });
       });
@@ -178,7 +178,7 @@ export class MaintenanceService {
   }
 
   #hashAt(revision: number, reply: Pick<Reply<never>, 'fail'>, done: (hash: StoreHash) => void): void {
-    this.#deps.door.hash(revision, (result) => {
+    this.#deps.executor.hash(revision, (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else done(result.value);

@@ -11,7 +11,7 @@
  * then wait for onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
+import { COSTLY_BYTES, eventLoopBudget } from '@quorate/grpc/serving';
 import { type Codec, GRPC_CODES, type Method, ProtoError, parseJson } from '@quorate/proto';
 import { type JsonPart, jsonPartLength } from '@quorate/proto/serving';
 import { encodingFailed } from '../common/errors.js';
@@ -284,8 +284,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       if (text === undefined) break;
       if (this.#sender.hasQueuedParts) this.#awaitDrain();
       else if (text.length < COSTLY_BYTES) this.#deliverText(text);
-      else if (turns.isSpent) this.#throttle();
-      else turns.run(() => this.#deliverText(text));
+      else if (eventLoopBudget.isSpent) this.#throttle();
+      else eventLoopBudget.run(() => this.#deliverText(text));
     }
     if (this.#delivered < this.#inbox.length) return;
     this.#clearInbox();
@@ -322,7 +322,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #throttle(): void {
     this.#isThrottled = true;
     this.#incoming.pause();
-    turns.wait(() => {
+    eventLoopBudget.wait(() => {
       this.#isThrottled = false;
       this.#run(() => this.#proceed());
     });

@@ -7,7 +7,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { COSTLY_BYTES, turns } from '@quorate/grpc/serving';
+import { COSTLY_BYTES, eventLoopBudget } from '@quorate/grpc/serving';
 import { slicedWork } from '@quorate/member/serving';
 import {
   type Codec,
@@ -234,7 +234,7 @@ export class Gateway {
         unpin?.();
       };
       if (body.length < COSTLY_BYTES) serve();
-      else turns.run(serve);
+      else eventLoopBudget.run(serve);
     });
   }
 

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
 import type { GrpcServer } from '@quorate/grpc';
 import type { Member } from '@quorate/member';
-import { privilegedDoor } from '@quorate/member/serving';
+import { privilegedExecutor } from '@quorate/member/serving';
 import { COMMAND_BYTES_MAX } from '@quorate/replica';
 import { readDirectly } from '@quorate/transport/tcp';
 import type { EtcdDependencies } from '../common/dependencies.js';
@@ -41,16 +41,16 @@ export class TrustedEndpoint {
   readonly #stopping = new AbortController();
 
   constructor(
-    { door: given, cluster }: Pick<Member, 'door' | 'cluster'>,
+    { executor: given, cluster }: Pick<Member, 'executor' | 'cluster'>,
     { electionMs, onFault }: TrustedEndpointOptions,
   ) {
-    const door = privilegedDoor(given);
+    const executor = privilegedExecutor(given);
     const counts = new CallCounts();
     const limits = { txnOperationsMax: TXN_OPERATIONS_CEILING, requestBytesMax: REQUEST_BYTES_MAX };
     const deps: EtcdDependencies = {
-      door,
+      executor,
       cluster,
-      headers: new Headers(door),
+      headers: new Headers(executor),
       settings: { ...ETCD_DEFAULTS, ...limits, electionMs, progressIntervalMs: PROGRESS_INTERVAL_MS },
       watchTimes: counts.watchTimes,
       onStop: (listener) => onAbort(this.#stopping.signal, listener),

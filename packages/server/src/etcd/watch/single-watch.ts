@@ -131,8 +131,8 @@ export class SingleWatch implements WatchSink {
     this.#mayFragment = mayFragment;
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
 
-    this.#checkedAuthStateId = authStateIdOf(deps.etcd.door.rights().auth);
-    this.watcher = deps.etcd.door.watch(options, this);
+    this.#checkedAuthStateId = authStateIdOf(deps.etcd.executor.rights().auth);
+    this.watcher = deps.etcd.executor.watch(options, this);
     this.sentRevision = this.watcher.revision;
   }
 
@@ -208,7 +208,7 @@ export class SingleWatch implements WatchSink {
    * permission is checked only after users or roles have changed.
    */
   reauthorize(): boolean {
-    const auth = authStateIdOf(this.#etcd.door.rights().auth);
+    const auth = authStateIdOf(this.#etcd.executor.rights().auth);
     if (auth === this.#checkedAuthStateId) return true;
     const denial = this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range });
     if (denial === undefined) {
@@ -225,7 +225,7 @@ export class SingleWatch implements WatchSink {
    * resuming. A revoked permission is left until that message, because it may be granted again.
    */
   endIfOutdated(): void {
-    if (authStateIdOf(this.#etcd.door.rights().auth) === this.#checkedAuthStateId) return;
+    if (authStateIdOf(this.#etcd.executor.rights().auth) === this.#checkedAuthStateId) return;
     if (this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied') {
       this.reauthorize();
     }

@@ -86,7 +86,7 @@ export class WatchStream implements WatchDependencies {
   }
 
   get client(): WatchDependencies['client'] {
-    return { address: this.#call?.address, user: this.etcd.door.user };
+    return { address: this.#call?.address, user: this.etcd.executor.user };
   }
 
   close(): void {
@@ -130,7 +130,11 @@ export class WatchStream implements WatchDependencies {
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify, keysOnly } = request;
     // Confirm the new watch before sending any of its events, even if the stream is full.
-    this.#send({ watchId: id, created: true, instances: (request.instances && this.etcd.door.instances?.()) || [] });
+    this.#send({
+      watchId: id,
+      created: true,
+      instances: (request.instances && this.etcd.executor.instances?.()) || [],
+    });
     if (this.#isClosed) {
       this.#removeWatch(id);
       return;
@@ -162,7 +166,7 @@ export class WatchStream implements WatchDependencies {
     if (startRevision < 0) return NEGATIVE_START;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && key >= rangeEnd) return EMPTY_RANGE;
     if (id !== 0 && this.#isTaken(id)) return DUPLICATE_ID;
-    return this.etcd.door.canWatch ? undefined : TOO_MANY;
+    return this.etcd.executor.canWatch ? undefined : TOO_MANY;
   }
 
   /** Reserves memory for a new watch. Returns the watch's id, or the reason for the refusal. */
@@ -326,7 +330,7 @@ export class WatchStream implements WatchDependencies {
   /**
    * Sends a progress notification to each watch that asked for it, and whose client would resume from below `revision`.
    */
-  keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
+  keepResumable(revision: number = oldestSafeRevision(this.etcd.executor.store())): void {
     for (const watch of this.#watches.values()) {
       const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.isCaughtUp;
       if (!isDue) watch.endIfOutdated();

@@ -18,9 +18,9 @@ export class WatchService {
   }
 
   #watch(watches: Duplex<WatchRequest, WatchResponse>, call: CallContext): void {
-    const { door } = this.#deps;
+    const { executor } = this.#deps;
     const needsLeader = call.metadata('hasleader') === 'true';
-    if (needsLeader && !door.hasLeader()) {
+    if (needsLeader && !executor.hasLeader()) {
       watches.end(etcdFailure('NoLeader'));
       return;
     }
@@ -35,7 +35,7 @@ export class WatchService {
     call.onCancel(() => end());
 
     const endWithProgress = (reason: 'Stopped' | 'NoLeader'): void => {
-      watchStream.keepResumable(door.header.revision);
+      watchStream.keepResumable(executor.header.revision);
       end(etcdFailure(reason));
     };
     cleanUps.push(this.#deps.onStop(() => endWithProgress('Stopped')));

@@ -56,7 +56,7 @@ export function assemble(
   const member = (): typeof memberRef.member => memberRef.member;
   const metrics = new Metrics(member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
-  metrics.addQueues(new QueueSampler(() => memberRef.member?.door, onFault));
+  metrics.addQueues(new QueueSampler(() => memberRef.member?.executor, onFault));
   metrics.addCertificates(tls);
 
   const admission = new Admission({

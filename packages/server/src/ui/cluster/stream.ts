@@ -38,10 +38,10 @@ function digestOfPermissions({ users, roles }: AuthState, user: string | undefin
  */
 export async function streamOverview(
   { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
-  { door, signal, user }: Pick<PageCallContext, 'door' | 'signal' | 'user'>,
+  { executor, signal, user }: Pick<PageCallContext, 'executor' | 'signal' | 'user'>,
   send: SendMessage<StreamMessage>,
 ): Promise<void> {
-  const { reports } = door;
+  const { reports } = executor;
   if (reports === undefined) throw new CallError(501, 'unsupported', 'this member does not provide status reports');
 
   let unsent: PollRound | undefined;
@@ -49,7 +49,7 @@ export async function streamOverview(
   let wake: (() => void) | undefined;
   const stop = ReportPoller.of(reports).listen({
     get wantsWatchers(): boolean {
-      return watchers && door.stillMay(MONITOR);
+      return watchers && executor.stillMay(MONITOR);
     },
     round: (round) => {
       unsent = round;
@@ -61,7 +61,7 @@ export async function streamOverview(
   try {
     for (let position = 0; !signal.aborted; ) {
       // A repair has replaced the member's report source. End the stream, so that the page reconnects to the new one.
-      if (door.reports !== reports) {
+      if (executor.reports !== reports) {
         throw new CallError(503, 'stopped', "the stream was closed because this member's data was repaired");
       }
 
@@ -74,21 +74,23 @@ export async function streamOverview(
         continue;
       }
 
-      const { auth } = door.rights();
+      const { auth } = executor.rights();
       if (access?.revision !== auth.revision) {
         access = { revision: auth.revision, digest: digestOfPermissions(auth, user) };
       }
-      const overview = overviewFor(round, door.stillMay(MONITOR));
+      const overview = overviewFor(round, executor.stillMay(MONITOR));
       const events = eventsAfter(position, round, memberNameLookup(round));
       position = Math.max(position, ...round.events.map((event) => event.position));
 
       await send({
         overview:
-          door.stillMay(EVERY_KEY) || door.stillMay(MONITOR) ? { ...overview, keys: round.status.keys } : overview,
+          executor.stillMay(EVERY_KEY) || executor.stillMay(MONITOR)
+            ? { ...overview, keys: round.status.keys }
+            : overview,
         access: access.digest,
         events,
-        ...(watchers && { watchers: door.stillMay(MONITOR) ? watchersOf(round) : 'denied' }),
-        ...(slowRequests && { slowRequests: door.stillMay(MONITOR) ? slowRequestsOf(round) : 'denied' }),
+        ...(watchers && { watchers: executor.stillMay(MONITOR) ? watchersOf(round) : 'denied' }),
+        ...(slowRequests && { slowRequests: executor.stillMay(MONITOR) ? slowRequestsOf(round) : 'denied' }),
       });
     }
   } finally {

@@ -1,11 +1,11 @@
 /**
- * The member's API for one call of the web page. Extends UserDoor with all that etcd's services do themselves, so that
- * no call can forget it: checking that the member serves clients, authorizing watches and leases, and audit logging. It
- * also enforces read-only mode.
+ * The member's API for one call of the web page. Extends UserExecutor with all that etcd's services do themselves, so
+ * that no call can forget it: checking that the member serves clients, authorizing watches and leases, and audit
+ * logging. It also enforces read-only mode.
  */
 
 import { type Result } from '@quorate/member';
-import { type Caller, type ServedDoor, type ServedStore, storeError, UserDoor } from '@quorate/member/serving';
+import { type Caller, type ServedExecutor, type ServedStore, storeError, UserExecutor } from '@quorate/member/serving';
 import { failure, type LongListener } from '@quorate/replica';
 import type {
   AccessRequest,
@@ -32,11 +32,11 @@ export interface AccessRules {
 export const READ_ONLY_ERROR: CallError = new CallError(403, 'read-only', 'this call is read-only');
 const AUDIT_FULL = failure('busy', 'rejected', 'change rejected: the audit log has no space to record it');
 
-export class PageDoor extends UserDoor {
+export class PageExecutor extends UserExecutor {
   readonly #rules: AccessRules;
 
-  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined, rules: AccessRules) {
-    super(door, caller);
+  constructor(executor: ServedExecutor, caller: Caller | typeof SYSTEM | undefined, rules: AccessRules) {
+    super(executor, caller);
     this.#rules = rules;
   }
 

@@ -23,10 +23,10 @@ const SLICES_MIN = 20;
 
 /** Runs `work` on a view with the caller's permissions. The work ends with the call. */
 export async function browse<Response extends object>(
-  { door, signal }: PageCallContext,
+  { executor, signal }: PageCallContext,
   work: (view: BrowseView) => IncrementalTask<Response>,
 ): Promise<Response & ReadableRevisions> {
-  const view = door.store().browse();
+  const view = executor.store().browse();
   try {
     const slices = work(view);
     let step = slices.next();
@@ -40,8 +40,8 @@ export async function browse<Response extends object>(
       if (view.isAborted) throw new CallError(503, 'busy', 'the member aborted this read to free memory; try again');
       view.isPastDeadline = ++count > SLICES_MIN && performance.now() > deadlineMs;
       step = slices.next();
-      if (door.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;
-      revision = door.header.revision;
+      if (executor.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;
+      revision = executor.header.revision;
       return step.done !== true && performance.now() >= busyUntilMs;
     };
 

@@ -23,8 +23,8 @@ export function historyBytesOf({ key, value }: KeyValue): number {
 }
 
 /** Returns the bytes of history that the next write may add, and still be undone. Undefined means no limit. */
-export function historyRoomOf({ door }: PageCallContext): number | undefined {
-  const room = door.historyRoomOf?.(door.header.revision);
+export function historyRoomOf({ executor }: PageCallContext): number | undefined {
+  const room = executor.historyRoomOf?.(executor.header.revision);
   // Each step of the undo takes a revision, and the steps of small keys hold the fewest bytes.
   const bytes = room && Math.min(room.bytes, room.revisions * KEYS_MAX * CHANGE_BYTES_MAX);
   return Number.isFinite(bytes) ? bytes : undefined;
@@ -58,8 +58,8 @@ export class RestoreSteps {
   }
 
   /** Throws if the steps before the last could cause the compaction of `revision`. */
-  requireHistoryCapacity({ door }: PageCallContext, revision: number): void {
-    const capacity = door.historyRoomOf?.(revision);
+  requireHistoryCapacity({ executor }: PageCallContext, revision: number): void {
+    const capacity = executor.historyRoomOf?.(revision);
     if (
       capacity === undefined ||
       (this.#earlierGrowthBytes <= capacity.bytes && this.count - 1 <= capacity.revisions)

@@ -35,10 +35,10 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   return list;
 };
 
-function leaseOf({ door }: PageCallContext, lease: bigint): KeyDetails['lease'] {
+function leaseOf({ executor }: PageCallContext, lease: bigint): KeyDetails['lease'] {
   if (lease === NO_LEASE) return undefined;
-  const info = door.store().lease(lease);
-  const leftMs = info && Math.max(0, info.deadlineMs - door.timeMs());
+  const info = executor.store().lease(lease);
+  const leftMs = info && Math.max(0, info.deadlineMs - executor.timeMs());
   return { id: lease.toString(16), isTtl: info?.ttlMs !== undefined, leftMs };
 }
 

@@ -22,14 +22,14 @@ export function deletionOf(name: Key): Operation {
 
 /** Throws a conflict with the message `otherwise` unless all compares hold. */
 export async function transact(
-  { door }: PageCallContext,
+  { executor }: PageCallContext,
   compares: readonly Compare[],
   success: readonly Operation[],
   otherwise: string,
 ): Promise<TxnResponse> {
   const operation = { kind: 'txn', compares, success, failure: [] } as const;
   const result = await new Promise<Result<StoreResponse>>((resolve) =>
-    door.execute({ operation, limits: undefined }, resolve),
+    executor.execute({ operation, limits: undefined }, resolve),
   );
 
   if (!result.ok) throw new StoreError(result.code, result.outcome, result.message);

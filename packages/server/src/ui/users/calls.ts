@@ -39,9 +39,9 @@ function roleOf({ roles }: AuthState, role: string, shownMax: number): Role {
   };
 }
 
-function accountOf(user: string, { door, requirePermission }: PageCallContext): Account {
+function accountOf(user: string, { executor, requirePermission }: PageCallContext): Account {
   requirePermission({ kind: 'show-user', user });
-  const account = door.rights().auth.users.get(user);
+  const account = executor.rights().auth.users.get(user);
   if (account === undefined) throw notFound('user not found');
   return account;
 }
@@ -57,23 +57,23 @@ async function listOf<Row>(
 
 export const USERS_CALLS: PageCallTable<UsersCalls> = {
   users: read(NAME_LIST_ARGUMENTS, async (request, context) => {
-    const { auth } = context.door.rights();
+    const { auth } = context.executor.rights();
     const seesAll = isRoot(context);
     const names = seesAll ? auth.users.keys() : [accountOf(keyOf(context.user ?? ''), context).name];
     const page = await listOf(names, request, (user) => userOf(auth, auth.users.get(user) as Account, 1));
     return { ...page, isEnabled: auth.isEnabled, seesAll, hasRoot: auth.users.has('root') };
   }),
   user: read({ name }, (given, context) =>
-    userOf(context.door.rights().auth, accountOf(given.name, context), PERMISSIONS_MAX),
+    userOf(context.executor.rights().auth, accountOf(given.name, context), PERMISSIONS_MAX),
   ),
   roles: read(NAME_LIST_ARGUMENTS, (request, context) => {
-    const { auth } = context.door.rights();
+    const { auth } = context.executor.rights();
     const names = isRoot(context) ? auth.roles.keys() : accountOf(keyOf(context.user ?? ''), context).roles;
     return listOf(names, request, (role) => roleOf(auth, role, 1));
   }),
-  role: read({ name }, ({ name: role }, { door, requirePermission }) => {
+  role: read({ name }, ({ name: role }, { executor, requirePermission }) => {
     requirePermission({ kind: 'show-role', role });
-    const { auth } = door.rights();
+    const { auth } = executor.rights();
     // The root role can be granted without having been added.
     if (role !== ROOT && !auth.roles.has(role)) throw notFound('role not found');
     return roleOf(auth, role, PERMISSIONS_MAX);
@@ -84,7 +84,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
       if (key === '' && !isPrefix && action !== 'administer') throw invalid('key must not be empty');
       // Read the cluster version from the member's store, which rights() returns, because the status of a member
       // without Raft has none.
-      const { auth, clusterVersion } = context.door.rights() as StateMachine;
+      const { auth, clusterVersion } = context.executor.rights() as StateMachine;
       return verdictOf(auth, clusterVersion, accountOf(user, context), accessRequestOf(action, key, isPrefix));
     },
   ),

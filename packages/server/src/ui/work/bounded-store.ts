@@ -9,9 +9,9 @@ class BoundedStore extends Store {
 }
 
 /** Returns a store that refuses a read of more than `bytesMax` of keys and values. The store ends with the call. */
-export function boundedStore({ door, signal }: PageCallContext, bytesMax: number): Store {
-  const checkRead = readLimitOf(door, bytesMax);
-  const backend = new MemberBackend(door, { clock: systemClock, name: 'web page', checkRead });
+export function boundedStore({ executor, signal }: PageCallContext, bytesMax: number): Store {
+  const checkRead = readLimitOf(executor, bytesMax);
+  const backend = new MemberBackend(executor, { clock: systemClock, name: 'web page', checkRead });
   onAbort(signal, () => backend.end());
   return new BoundedStore(backend);
 }

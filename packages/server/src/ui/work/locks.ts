@@ -65,7 +65,7 @@ function* scanLockKeys(
   const checkKey = (key: Key, name: Key, lease: LeaseId): void => {
     // A caller who could read only some of the lock keys would see the wrong holder.
     if (NON_LOCK_NAMES.test(name) || !mayRead(context, lockKeyRangeOf(name))) return;
-    const found = context.door.store().get(key);
+    const found = context.executor.store().get(key);
     if (found?.lease === lease) visit(name, found);
     view.work += 8;
   };
@@ -87,7 +87,7 @@ function lockOf(name: Key, queue: LockQueue, context: PageCallContext): Lock | u
   let { length } = queue;
   let lockType: Pick<Lock, 'kind' | 'count'> | undefined;
   for (const { id, revision } of queue.first) {
-    const found = context.door.store().get(name + leaseSuffixOf(id));
+    const found = context.executor.store().get(name + leaseSuffixOf(id));
     const lease = found?.createRevision === revision ? leaseTimesOf(found.lease, context) : undefined;
     if (found === undefined || lease === undefined) {
       length -= 1;

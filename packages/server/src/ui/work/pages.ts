@@ -61,17 +61,17 @@ export async function rowsOf<Name, Row>(
   return rows;
 }
 
-export function mayRead({ door }: PageCallContext, keys: Interval): boolean {
-  return door.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
+export function mayRead({ executor }: PageCallContext, keys: Interval): boolean {
+  return executor.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
 }
 
-export function hasKey({ door }: PageCallContext, key: string): boolean {
-  return door.store().get(keyOf(key)) !== undefined;
+export function hasKey({ executor }: PageCallContext, key: string): boolean {
+  return executor.store().get(keyOf(key)) !== undefined;
 }
 
-export function countUnderPrefix({ door }: PageCallContext, prefix: string): number {
+export function countUnderPrefix({ executor }: PageCallContext, prefix: string): number {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
-  const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
+  const result = executor.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
   return result.kind === 'range' ? result.count : 0;
 }
 

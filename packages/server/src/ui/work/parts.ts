@@ -29,7 +29,7 @@ function rowOf(found: KeyValue, context: PageCallContext): PartRow | undefined {
   const row = { id, queue, state, error: typeof error === 'string' ? truncateText(error, PREVIEW_CHARS) : undefined };
   const keys = readableKeysOf(row, context);
   // The walk reads an older revision, so a part that has ended meanwhile is not lost.
-  const isCurrent = (): boolean => context.door.store().get(found.key)?.modRevision === found.modRevision;
+  const isCurrent = (): boolean => context.executor.store().get(found.key)?.modRevision === found.modRevision;
   return keys && !hasKey(context, keys.of('jobs', id)) && isCurrent() ? { ...row, state: 'lost' } : row;
 }
 

@@ -86,7 +86,7 @@ async function scheduleProblemsOf(context: PageCallContext): Promise<SchedulePro
     const keys = keysOf(name);
     if (String(key) !== keys.settings || !mayRead(context, prefixInterval(keyOf(keys.prefix)))) return;
 
-    const runs = context.door.store().get(keyOf(keys.runs));
+    const runs = context.executor.store().get(keyOf(keys.runs));
     const latest = runs && parseRuns(parseRecord(runs.value))?.[0];
     if (latest?.error !== undefined && !isMissed(latest)) failedSchedules.add(name);
     if (isMissed(latest)) schedules.add(name);

@@ -42,7 +42,7 @@ export async function countBehind(
       if (version === NO_VERSION || group === '') continue;
 
       const [found, first] = [view.keyValue(version), firsts.get(group)];
-      const isCounted = key !== group && context.door.store().get(delays + key.slice(group.length)) === undefined;
+      const isCounted = key !== group && context.executor.store().get(delays + key.slice(group.length)) === undefined;
       if (isCounted) count += 1;
       // The lock key sorts before the positions.
       if (first === undefined || (first.found.key !== group && isBefore(found, first.found))) {

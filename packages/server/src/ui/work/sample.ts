@@ -66,12 +66,12 @@ export async function startSample(
   }
 }
 
-function textOf(value: unknown): string | Uint8Array {
+function encodeSample(value: unknown): string | Uint8Array {
   return typeof value === 'string' || value instanceof Uint8Array ? value : JSON.stringify(value, undefined, 2);
 }
 
 async function writeKeys(store: Store): Promise<void> {
-  const puts = Object.entries(FIRST_VALUES).map(([key, value]) => op.put(ROOT + key, textOf(value)));
+  const puts = Object.entries(FIRST_VALUES).map(([key, value]) => op.put(ROOT + key, encodeSample(value)));
   const prefixes = [ROOT, `quorate/schedules/${ROOT}`];
   const { succeeded } = await store
     .txn()
@@ -84,7 +84,7 @@ async function writeKeys(store: Store): Promise<void> {
 
   for (const [key, value] of CHANGES) {
     if (value === undefined) await store.kv.deleteRange({ prefix: ROOT + key });
-    else await store.kv.put(ROOT + key, textOf(value));
+    else await store.kv.put(ROOT + key, encodeSample(value));
   }
 }
 
@@ -213,10 +213,10 @@ async function startServices({ webs, signal }: Shop): Promise<void> {
     const lease = await store.leases.grant({ ttlMs });
     onAbort(signal, () => lease.stopKeepAlive());
     const service = { address: `10.0.1.${11 + index}:8080`, version: '2.14.0' };
-    await store.kv.put(`${ROOT}services/web/web-${index + 1}`, textOf(service), { lease: lease.id });
+    await store.kv.put(`${ROOT}services/web/web-${index + 1}`, encodeSample(service), { lease: lease.id });
   }
   for (const [index, id] of ['k3x9w1', 'm7q2z8', 'p5t4n6', 'v8r1s3'].entries()) {
     const session = { customer: 2040 + 37 * index, cart: ['TEA-014', 'MUG-002'].slice(index % 3) };
-    await webs[0].kv.put(`${ROOT}sessions/${id}`, textOf(session), { ttlMs: ((index + 1) * HOUR_MS) / 2 });
+    await webs[0].kv.put(`${ROOT}sessions/${id}`, encodeSample(session), { ttlMs: ((index + 1) * HOUR_MS) / 2 });
   }
 }

@@ -21,7 +21,7 @@ function errorRowOf(name: string, problem: string): Schedule {
 }
 
 export function listSchedules(request: NamesRequest, context: PageCallContext): Promise<Paged<Schedule>> {
-  const { door, signal } = context;
+  const { executor, signal } = context;
   const store = boundedStore(context, SCHEDULE_BYTES_MAX);
   return listRows<Schedule>(request, context, {
     prefix: SCHEDULES_PREFIX,
@@ -31,7 +31,7 @@ export function listSchedules(request: NamesRequest, context: PageCallContext): 
       // Skip the `last` key if the schedule also has a settings key, so that the schedule is listed once.
       const settings = keyOf(keysOf(name).settings);
       const isDouble =
-        mayRead(context, { from: settings, end: `${settings}\0` }) && door.store().get(settings) !== undefined;
+        mayRead(context, { from: settings, end: `${settings}\0` }) && executor.store().get(settings) !== undefined;
       return isDouble ? undefined : name;
     },
     dataPrefixOf: (name) => keysOf(name).prefix,

@@ -11,7 +11,7 @@ export async function inSlices<Result>(
   context: PageCallContext,
   walk: (view: BrowseView) => IncrementalTask<Result>,
 ): Promise<Result> {
-  const view = context.door.store().browse();
+  const view = context.executor.store().browse();
   try {
     const slices = walk(view);
     let step = slices.next();

@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import {
   bytes,
   call,
-  doorWith,
+  executorWith,
   type RunningEtcd,
   runEtcd,
   text,
@@ -26,21 +26,24 @@ const { Range } = SERVICES['etcdserverpb.KV'];
 const NAME = bytes('name');
 const CANCELLED = 1;
 
-async function start(t: Parameters<typeof runEtcd>[0], door?: (door: MemberDoor) => MemberDoor): Promise<RunningEtcd> {
-  const server = await runEtcd(t, door === undefined ? {} : { door });
+async function start(
+  t: Parameters<typeof runEtcd>[0],
+  executor?: (executor: MemberExecutor) => MemberExecutor,
+): Promise<RunningEtcd> {
+  const server = await runEtcd(t, executor === undefined ? {} : { executor });
   for (const ID of [1n, 2n, 3n]) await call(server, LeaseGrant, { ID, TTL: 60 });
   return server;
 }
 
 /** Withholds all watch events while `isPaused` is set, to simulate a stalled member. */
-function pausable(): { isPaused: boolean; door: (door: MemberDoor) => MemberDoor } {
+function pausable(): { isPaused: boolean; executor: (executor: MemberExecutor) => MemberExecutor } {
   const pause = {
     isPaused: false,
-    door: (door: MemberDoor): MemberDoor =>
-      doorWith(door, {
+    executor: (executor: MemberExecutor): MemberExecutor =>
+      executorWith(executor, {
         watch: (options, sink) => {
           const isDeaf = pause.isPaused;
-          return door.watch(options, { ...sink, events: (...events) => isDeaf || sink.events(...events) });
+          return executor.watch(options, { ...sink, events: (...events) => isDeaf || sink.events(...events) });
         },
       }),
   };
@@ -84,7 +87,7 @@ const ended = (server: RunningEtcd, name: string, code: number): number =>
 
 test('cancelling an old Lock call does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
-  const server = await start(t, pause.door);
+  const server = await start(t, pause.executor);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
   pause.isPaused = true;
   const late = begin(server, Lock, { name: NAME, lease: 2n });
@@ -103,7 +106,7 @@ test('cancelling an old Lock call does not affect a newer call with the same lea
 
 test('cancelling an old Campaign call does not affect a newer call with the same lease', async (t) => {
   const pause = pausable();
-  const server = await start(t, pause.door);
+  const server = await start(t, pause.executor);
   const first = await call(server, Campaign, { name: NAME, lease: 1n, value: bytes('one') });
   pause.isPaused = true;
   const late = begin(server, Campaign, { name: NAME, lease: 2n, value: bytes('two') });
@@ -119,7 +122,7 @@ test('cancelling an old Campaign call does not affect a newer call with the same
 
 test('a waiting Lock call fails if its lock key was deleted and recreated', async (t) => {
   const pause = pausable();
-  const server = await start(t, pause.door);
+  const server = await start(t, pause.executor);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
   const waiting = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 1);
@@ -140,7 +143,7 @@ test('a waiting Lock call fails if its lock key was deleted and recreated', asyn
 
 test("when two Lock calls share a lease, cancelling one does not release the other's lock", async (t) => {
   const pause = pausable();
-  const server = await start(t, pause.door);
+  const server = await start(t, pause.executor);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
   const earlier = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 1);
@@ -156,7 +159,7 @@ test("when two Lock calls share a lease, cancelling one does not release the oth
 
 test('a lock key shared by two waiting calls is deleted once both are cancelled', async (t) => {
   const pause = pausable();
-  const server = await start(t, pause.door);
+  const server = await start(t, pause.executor);
   await call(server, Lock, { name: NAME, lease: 1n });
   const one = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 1);
@@ -172,11 +175,11 @@ test('a lock key shared by two waiting calls is deleted once both are cancelled'
 
 test('the key of a Lock call cancelled during a leader outage is deleted once a leader is available', async (t) => {
   let isLeaderless = false;
-  const server = await start(t, (door) =>
-    doorWith(door, {
+  const server = await start(t, (executor) =>
+    executorWith(executor, {
       execute: (command, done) => {
         if (isLeaderless) done({ ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' });
-        else door.execute(command, done);
+        else executor.execute(command, done);
       },
     }),
   );

@@ -9,7 +9,7 @@ import {
   bytes,
   call,
   DuplexCall,
-  doorWith,
+  executorWith,
   JsonStream,
   type RunningEtcd,
   runEtcd,
@@ -31,7 +31,7 @@ async function start(t: TestContext, options?: TestEtcdOptions): Promise<readonl
 /** Deletes a user before the function returns, which a member without Raft can do. */
 function deleteAtOnce({ member }: RunningEtcd, user: string): void {
   const operation = { kind: 'auth', change: 'delete-user', user } as const;
-  member.door.execute({ operation, limits: undefined, author: 'system' }, () => {});
+  member.executor.execute({ operation, limits: undefined, author: 'system' }, () => {});
 }
 
 describe('stream authorization', () => {
@@ -59,7 +59,9 @@ describe('stream authorization', () => {
       };
       return { revision: 1, bytesEstimate: 1, next, release: () => (released += 1) };
     };
-    const [server, { root, outsider }] = await start(t, { door: (door) => doorWith(door, { snapshot }) });
+    const [server, { root, outsider }] = await start(t, {
+      executor: (executor) => executorWith(executor, { snapshot }),
+    });
     await call(server, AUTH.UserGrantRole, { user: 'outsider', role: 'root' }, { token: root });
     const blobs = new JsonStream(server, '/v3/maintenance/snapshot', { authorization: outsider });
     blobs.request.end('{}');

@@ -120,7 +120,7 @@ async function admittedByPage({ address }: RunningServer, token: string, withSta
   return verdicts.filter(([, outcome]) => !/^(?:401|429|503) /.test(outcome)).map(([name]) => name);
 }
 
-const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
+const isVoter = ({ member }: RunningServer): boolean => !member.executor.isLearner();
 
 describe('permissions on members with outdated state', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-rights-'));
@@ -170,7 +170,7 @@ describe('permissions on members with outdated state', () => {
     const probe = new ProtocolClients(t, { address: third.address });
     // Each round trip of the probe lets the calls, which were sent earlier, advance by a step.
     for (let step = 0; step < 10; step += 1) await probe.keyApi(['GET', '/version']);
-    const hadLeader = third.member.door.hasLeader();
+    const hadLeader = third.member.executor.hasLeader();
     valve.isShut = false;
     return { admitted: await admitted, hadLeader };
   }
@@ -181,7 +181,7 @@ describe('permissions on members with outdated state', () => {
     await first.member.ready();
     second = await serve('second', { peer, join });
     await waitUntil(() => isVoter(second), 'the second member votes');
-    tokens = await setUpAuth({ address: first.address, member: { door: first.member.door } });
+    tokens = await setUpAuth({ address: first.address, member: { executor: first.member.executor } });
     const [port = 0] = await freePorts(1);
     valve = new Valve(port);
     thirdPeer = { listen: `127.0.0.1:${port}`, advertise: await valve.listen() };
@@ -195,7 +195,7 @@ describe('permissions on members with outdated state', () => {
   it('a member enforces permissions while it is joining the cluster', async (t) => {
     valve.isShut = true;
     third = await serve('third', { peer: thirdPeer, join });
-    assert.equal(third.member.door.rights().auth.isEnabled, false);
+    assert.equal(third.member.executor.rights().auth.isEnabled, false);
     const byPage = admittedByPage(third, '', true);
     const { admitted } = await admittedWhileShut(t, clientsOf(t, third.address, tokens));
     assert.deepEqual([...admitted, ...(await byPage)], []);
@@ -206,7 +206,7 @@ describe('permissions on members with outdated state', () => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>
-      first.member.door.execute({ operation, limits: undefined, author: 'system' }, resolve),
+      first.member.executor.execute({ operation, limits: undefined, author: 'system' }, resolve),
     );
     await auth.grantRole('former', 'root');
     const { token } = await clientOf(t, third).call(AUTH.Authenticate, { name: 'former', password: PASSWORD });
@@ -226,7 +226,7 @@ describe('permissions on members with outdated state', () => {
   });
 
   it('a member enforces permissions after it is restored from a backup', async (t) => {
-    const snapshot = first.member.door.snapshot();
+    const snapshot = first.member.executor.snapshot();
     const source: Uint8Array[] = [];
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(piece.slice());
     await restore({ source, dir: path.join(folder, 'restored'), name: 'restored' });

@@ -29,17 +29,17 @@ export async function wrongAnswers(callers: ClientsByCaller): Promise<readonly s
   const wrong: string[] = [];
   for (const row of ROWS) {
     const { method, allowedCallers: may, http = [], name = method.name } = row;
-    for (const [caller, doors] of callers) {
+    for (const [caller, clients] of callers) {
       const [text, status] = may.includes(caller) ? ['may', 'may'] : refusalOf(caller);
-      const check = (door: string, found: string | number, expected: string | number): void => {
-        if (found !== expected) wrong.push(`${door}: ${name} by ${caller}: ${found}, expected ${expected}`);
+      const check = (executor: string, found: string | number, expected: string | number): void => {
+        if (found !== expected) wrong.push(`${executor}: ${name} by ${caller}: ${found}, expected ${expected}`);
       };
-      check('gRPC', verdictOf(await doors.grpc(row)), text);
-      if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
+      check('gRPC', verdictOf(await clients.grpc(row)), text);
+      if (method.httpPaths.length > 0) check('JSON', verdictOf(await clients.gateway(row)), text);
       // The HTTP API at /key and /cluster refuses an outdated JWT for every call. etcd's API differs: it accepts an
       // outdated JWT for admin calls.
       const httpStatus = caller === 'old JWT of root' ? 401 : status;
-      for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
+      for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await clients.keyApi(one)), httpStatus);
     }
   }
   return wrong;
@@ -78,13 +78,13 @@ export async function admittedInError(callers: ClientsByCaller): Promise<readonl
     if (verdict === 'may') admitted.add(name);
     else if (!isUnavailable(text)) throw new Error(`${name} was neither admitted nor refused: ${text}`);
   };
-  const checks = [...callers].flatMap(([caller, doors]) =>
+  const checks = [...callers].flatMap(([caller, clients]) =>
     ROWS.filter(({ allowedCallers: may }) => !may.includes(caller)).flatMap((row) => {
       const { method, http = [], name = method.name } = row;
       return [
-        check(name, doors.grpc(row)),
-        ...(method.httpPaths.length > 0 ? [check(name, doors.gateway(row))] : []),
-        ...http.map((one) => check(`${one[0]} ${one[1]}`, doors.keyApi(one))),
+        check(name, clients.grpc(row)),
+        ...(method.httpPaths.length > 0 ? [check(name, clients.gateway(row))] : []),
+        ...http.map((one) => check(`${one[0]} ${one[1]}`, clients.keyApi(one))),
       ];
     }),
   );

@@ -9,8 +9,8 @@ test('[E14] an empty transaction is a linearizable read, and writes no log entry
   const store = await connect(address);
   t.after(() => store.close());
   const { revision } = await store.kv.put('key', 'value');
-  const execute = t.mock.method(member.door, 'execute');
-  const read = t.mock.method(member.door, 'read');
+  const execute = t.mock.method(member.executor, 'execute');
+  const read = t.mock.method(member.executor, 'read');
   assert.deepEqual(await store.txn().commit(), { succeeded: true, revision, results: [] });
   assert.equal(execute.mock.callCount(), 0);
   assert.equal(read.mock.calls[0]?.arguments[0], 'linearizable');

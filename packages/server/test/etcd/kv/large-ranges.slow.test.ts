@@ -97,7 +97,7 @@ test('a large range is returned in full over gRPC and JSON, without blocking oth
   const nothing = { key: base64('k'), range_end: base64('l'), min_create_revision: 1e6 };
   const { body } = await postJson(server, '/v3/kv/range', nothing);
   assert.deepEqual([body.kvs, body.count], [undefined, String(KEYS)]);
-  assert.equal((server.member.door.store() as StateMachine).viewCount, 0);
+  assert.equal((server.member.executor.store() as StateMachine).viewCount, 0);
 });
 
 test('binary keys of any length are preserved in both small and large range responses', async (t) => {

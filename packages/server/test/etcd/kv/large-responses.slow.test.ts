@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { SERVICES } from '@quorate/proto';
 import type { StateMachine } from '@quorate/state-machine';
 import {
@@ -12,7 +12,7 @@ import {
   base64,
   bytes,
   call,
-  doorWith,
+  executorWith,
   JsonStream,
   postJson,
   type RunningEtcd,
@@ -93,7 +93,7 @@ test('stalled JSON clients time out without delaying other clients', async (t) =
 test('the connection is closed when a partly sent JSON range response times out', async (t) => {
   const server = await runEtcd(t);
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
-  const store = server.member.door.store() as StateMachine;
+  const store = server.member.executor.store() as StateMachine;
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const frozen = t.mock.method(store.readers, 'open').mock;
   const socket = await askWithoutReading(server, '/v3/kv/range', all, 'Grpc-Timeout: 1S\r\n');
@@ -136,19 +136,20 @@ test('a client that stops reading a JSON response is disconnected when other cli
 });
 
 /** Wraps the member so that every range returns this key-value pair. */
-const finding = (door: MemberDoor, keyValue: object): MemberDoor => {
+const finding = (executor: MemberExecutor, keyValue: object): MemberExecutor => {
   const response = { kind: 'range', revision: 1, keyValues: [keyValue], more: false, count: 1 };
   const store = { range: () => response, alarms: () => [] } as unknown as StateMachine;
-  return doorWith(door, { store: () => store });
+  return executorWith(executor, { store: () => store });
 };
 /** Wraps the member so that its responses cannot be encoded. */
-const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, version: 0.5, value: bytes('') });
+const atOnce = (executor: MemberExecutor): MemberExecutor =>
+  finding(executor, { ...FOUND, version: 0.5, value: bytes('') });
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 
 test('a response that exceeds the maximum gRPC message size is rejected', async (t) => {
   // The value needs only a `length`, because the encoder rejects the response as too large before it reads any bytes.
   const value = { length: 2 ** 31 };
-  const server = await runEtcd(t, { door: (door) => finding(door, { ...FOUND, value }) });
+  const server = await runEtcd(t, { executor: (executor) => finding(executor, { ...FOUND, value }) });
   const error = (await call(server, KV.Range, { key: bytes('foo') }).catch(
     (failure: unknown) => failure,
   )) as ServiceError;
@@ -158,19 +159,19 @@ test('a response that exceeds the maximum gRPC message size is rejected', async 
 
 test('an exception while building a response is reported and returned as an internal error', async (t) => {
   const thrown: unknown[] = [];
-  const inTurn = (door: MemberDoor): MemberDoor =>
-    doorWith(atOnce(door), {
+  const inTurn = (executor: MemberExecutor): MemberExecutor =>
+    executorWith(atOnce(executor), {
       read: (consistency, done) =>
         setImmediate(() => {
           try {
-            door.read(consistency, done);
+            executor.read(consistency, done);
           } catch (error) {
             thrown.push(error);
           }
         }),
     });
-  for (const door of [inTurn, atOnce]) {
-    const server = await runEtcd(t, { door });
+  for (const executor of [inTurn, atOnce]) {
+    const server = await runEtcd(t, { executor });
     const error = (await call(server, KV.Range, { key: bytes('foo') }).catch(
       (failure: unknown) => failure,
     )) as ServiceError;

@@ -73,7 +73,7 @@ for (const [name, send] of Object.entries(CALLS)) {
       await filled(t, { isAudited: true }),
       await filled(t, { ...UNSLICED_WRITE_RESPONSES, isAudited: true }),
     ];
-    const store = server.member.door.store() as StateMachine;
+    const store = server.member.executor.store() as StateMachine;
     const freeze = t.mock.method(store.readers, 'open');
     assert.deepEqual(await send(server), await send(reference));
     assert.ok(freeze.mock.callCount() > 0, 'the response came from a frozen view');
@@ -105,7 +105,7 @@ test('the error for an incomplete response says whether the write was applied', 
 
 test('large values are not copied when a transaction response is sent in chunks', async (t) => {
   const server = await filled(t);
-  const store = server.member.door.store() as StateMachine;
+  const store = server.member.executor.store() as StateMachine;
   const answer = store.longQuery({
     kind: 'txn',
     compares: [],

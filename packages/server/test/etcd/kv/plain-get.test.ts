@@ -1,7 +1,7 @@
 /** The byte-level fast path for reads must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { RangeRequest, RangeResponse } from '@quorate/proto';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
@@ -56,7 +56,7 @@ test('the optimized and general encoders produce identical get responses', () =>
   fc.assert(
     fc.property(number, fc.array(keyValue, { maxLength: 1 }), (revision, keyValues) => {
       const header = { clusterId: revision, memberId: revision, revision, raftTerm: revision };
-      const headers = new Headers({ header } as unknown as MemberDoor);
+      const headers = new Headers({ header } as unknown as MemberExecutor);
       const response = { kind: 'range', revision, keyValues, more: false, count: keyValues.length } as const;
       const sent: Buffer[] = [];
       respondToPlainGet(response, headers, {

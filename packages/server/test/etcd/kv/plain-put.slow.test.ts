@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import type { MemberDoor } from '@quorate/member';
+import type { MemberExecutor } from '@quorate/member';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
 import type { Failure, Result } from '@quorate/replica';
 import { type Command, decodeCommand, encodeCommand, type Response } from '@quorate/state-machine';
-import { assertEtcdError, call, doorWith, runEtcd } from '@quorate/testkit/servers/server';
+import { assertEtcdError, call, executorWith, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import type { EtcdDependencies } from '../../../src/etcd/common/dependencies.js';
 import { Headers } from '../../../src/etcd/common/header.js';
@@ -22,11 +22,11 @@ const success = (value: Response): Result<Response> => ({ ok: true, value });
 /** Runs one of the KV service's two Put handlers, and returns the command that it submits to the member, if any. */
 function submittedCommand(run: (put: Extract<ServedMethod, { kind: 'unary' }>) => unknown): Uint8Array | undefined {
   const commands: Uint8Array[] = [];
-  const door = {
+  const executor = {
     put: (command: Uint8Array) => commands.push(command),
     execute: (command: Command) => commands.push(encodeCommand(nodePlatform, command)),
   };
-  const deps = { door, settings: { requestBytesMax: Infinity }, sortedLists: {} } as unknown as EtcdDependencies;
+  const deps = { executor, settings: { requestBytesMax: Infinity }, sortedLists: {} } as unknown as EtcdDependencies;
   const put = new KvService(deps).methods().find(({ method }) => method.path === Put.path);
   assert.ok(put?.kind === 'unary');
 
@@ -157,7 +157,7 @@ test('the optimized and general encoders produce identical put responses', () =>
   fc.assert(
     fc.property(identity, identity, fc.array(fc.tuple(number, number)), (clusterId, memberId, answers) => {
       const state = { clusterId, memberId, revision: 0, raftTerm: 0 };
-      const headers = new Headers({ header: state } as unknown as MemberDoor);
+      const headers = new Headers({ header: state } as unknown as MemberExecutor);
       for (const [revision, raftTerm] of answers) {
         state.raftTerm = raftTerm;
         const message = PutResponse.encode({ header: headers.now(revision), prevKv: undefined });
@@ -169,8 +169,8 @@ test('the optimized and general encoders produce identical put responses', () =>
 
 test('the optimized and general put handlers return the same results and errors', async (t) => {
   let end: Result<Response> | number = 0;
-  const answering = (door: MemberDoor): MemberDoor =>
-    doorWith(door, {
+  const answering = (executor: MemberExecutor): MemberExecutor =>
+    executorWith(executor, {
       execute: (_, done) =>
         done(typeof end === 'number' ? success({ kind: 'put', revision: end, previous: undefined }) : end),
       put: (_, waiter) => {
@@ -178,7 +178,7 @@ test('the optimized and general put handlers return the same results and errors'
         else waiter.done(end);
       },
     });
-  const server = await runEtcd(t, { door: answering });
+  const server = await runEtcd(t, { executor: answering });
   const outcome = (request: Parameters<typeof PutRequest.encode>[0]): Promise<unknown> =>
     call(server, Put, request).catch(({ code, details }: { code: number; details: string }) => ({ code, details }));
   const ends: (Result<Response> | number)[] = [
@@ -203,9 +203,9 @@ test('the optimized put handler performs the same checks as the general handler'
   const request = { key: Buffer.from('a'), value: Buffer.alloc(100) };
   const small = await runEtcd(t, { requestBytesMax: 50 });
   await assertEtcdError(call(small, Put, request), 'RequestTooLarge');
-  const learner = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
+  const learner = await runEtcd(t, { executor: (executor) => executorWith(executor, { isLearner: () => true }) });
   await assertEtcdError(call(learner, Put, request), 'NotSupportedForLearner');
-  const alone = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
+  const alone = await runEtcd(t, { executor: (executor) => executorWith(executor, { hasLeader: () => false }) });
   await assertEtcdError(call(alone, Put, request, { hasleader: 'true' }), 'NoLeader');
   assert.equal((await call(alone, Put, request)).header?.revision, 2);
   assert.equal((await call(alone, Range, { key: request.key })).kvs[0]?.value.length, 100);

@@ -24,7 +24,7 @@ class Member {
   readonly #renewals: Renewals;
 
   constructor() {
-    const door = {
+    const executor = {
       header: { revision: 5 },
       isCurrentLeader: () => this.isLeader,
       countRenewal: () => this.counted++,
@@ -48,7 +48,7 @@ class Member {
     const refusalOf = (): object | undefined => (this.mayRenew ? undefined : {});
     const cluster = { status: () => ({ clusterVersion: this.clusterVersion }) };
     this.#renewals = new Renewals(
-      { door, cluster, checkPermission: refusalOf } as unknown as EtcdDependencies,
+      { executor, cluster, checkPermission: refusalOf } as unknown as EtcdDependencies,
       () => this.moment,
     );
   }

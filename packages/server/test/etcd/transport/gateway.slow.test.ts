@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { METHODS_BY_HTTP_PATH, METHODS_BY_PATH } from '@quorate/proto';
 import {
   base64,
-  doorWith,
+  executorWith,
   JsonStream,
   postJson,
   runEtcd,
@@ -249,7 +249,7 @@ test('half-closing the connection cancels a waiting lock or watch, but not a put
 });
 
 test('the gateway honors the Grpc-Metadata-* and Grpc-Timeout headers', async (t) => {
-  const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
+  const server = await runEtcd(t, { executor: (executor) => executorWith(executor, { hasLeader: () => false }) });
   const answer = await postJson(server, '/v3/kv/range', { key: FOO }, { 'Grpc-Metadata-hasleader': 'true' });
   assert.deepEqual([answer.status, answer.body.message], [503, 'etcdserver: no leader']);
   await postJson(server, '/v3/lock/lock', { name: FOO });
@@ -381,10 +381,10 @@ test('output buffered for a stalled client is bounded, and no data is lost', asy
 test('shutdown lets a unary call in progress finish', async (t) => {
   let resume: (() => void) | undefined;
   const server = await runEtcd(t, {
-    door: (door) =>
-      doorWith(door, {
+    executor: (executor) =>
+      executorWith(executor, {
         execute: (...args) => {
-          resume = () => door.execute(...args);
+          resume = () => executor.execute(...args);
         },
       }),
   });

@@ -12,7 +12,7 @@ test("consecutive range requests do not overwrite each other's responses", async
   const { member } = await runEtcd(t);
   await member.kv.put('a', 'first');
   await member.kv.put('b', 'other');
-  const store = member.door.store() as StateMachine;
+  const store = member.executor.store() as StateMachine;
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: store.revision };
   const answers: Record<string, string[]> = {};
   const list = (key: string, ended: () => void): void => {

@@ -6,7 +6,7 @@ import {
   base64,
   bytes,
   call,
-  doorWith,
+  executorWith,
   JsonStream,
   type RunningEtcd,
   runEtcd,
@@ -114,7 +114,7 @@ test('an invalid watch request gets one response with both `created` and `cancel
 });
 
 test('creating a watch fails when the watcher limit is reached', async (t) => {
-  const server = await runEtcd(t, { door: (door) => doorWith(door, { canWatch: false }) });
+  const server = await runEtcd(t, { executor: (executor) => executorWith(executor, { canWatch: false }) });
   const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   const { created, canceled, cancelReason } = await watching.next();
@@ -328,7 +328,7 @@ test('a watch stream under backpressure sends large revisions one at a time', as
   await Promise.all(keys.map((key) => member.kv.put(key, '')));
   const queue = new FullQueue();
   const { watchTimes } = new CallCounts();
-  const headers = new Headers(member.door);
+  const headers = new Headers(member.executor);
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
   const session = new WatchStream(backend, queue, () => assert.fail());
   t.after(() => session.close());
@@ -438,8 +438,8 @@ test('a stream that requires a leader fails when the cluster remains leaderless'
   let hasLeader = false;
   const server = await runEtcd(t, {
     electionMs: 1000,
-    door: (door) =>
-      doorWith(door, {
+    executor: (executor) =>
+      executorWith(executor, {
         hasLeader: () => hasLeader,
         onLeaderChange: (fn: (leaderId: number) => void) => {
           listener = fn;
@@ -506,7 +506,7 @@ test('a slow watcher receives every event and does not delay other watchers', as
 test("no watch events are lost when the stream's send queue is full", async (t) => {
   const { member } = await runEtcd(t);
   const queue = new FullQueue();
-  const headers = new Headers(member.door);
+  const headers = new Headers(member.executor);
   const { watchTimes } = new CallCounts();
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
   const session = new WatchStream(backend, queue, () => assert.fail());
@@ -527,7 +527,7 @@ test("no watch events are lost when the stream's send queue is full", async (t) 
 
 test('no watcher is leaked if the stream closes while a watch is being created', async (t) => {
   const { member } = await runEtcd(t);
-  const headers = new Headers(member.door);
+  const headers = new Headers(member.executor);
   const { watchTimes } = new CallCounts();
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
   const queue = new FullQueue();

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { GrpcServer } from '../src/index.js';
-import { Turns, turns } from '../src/serving.js';
+import { EventLoopBudget, eventLoopBudget } from '../src/serving.js';
 import { listening } from './support/echo-server.js';
 import { data, headers, message, RawClient, requestFields } from './support/raw-client.js';
 import { until } from './support/until.js';
@@ -40,7 +40,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
     const work = (request: Uint8Array): void => {
       events.push(request.at(-1));
       setImmediate(() => events.push('other work'));
-      turns.spend(1_000);
+      eventLoopBudget.spend(1_000);
     };
     const grpc = new GrpcServer({});
     grpc.unary('/test.Echo/Unary', (_call, request) => work(request));
@@ -56,7 +56,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
 }
 
 test('the server processes only a few bytes per connection once it is due to yield to the event loop', () => {
-  const line = new Turns();
+  const line = new EventLoopBudget();
   const [flood, probe] = [{}, {}];
   assert.ok(line.admits(flood, 65_536));
   line.spend(1_000);
@@ -87,7 +87,7 @@ test('a long stream of small messages does not block the event loop', async (t) 
   grpc.bidi('/test.Echo/Chat', (call) =>
     call.onMessage(() => {
       if (events.push('message') === 1) setImmediate(() => events.push('other work'));
-      turns.spend(1_000);
+      eventLoopBudget.spend(1_000);
     }),
   );
   const client = await clientOf(t, grpc);
