@@ -5,6 +5,8 @@
  *     dist/programs     the programs and libraries, and the files that they share
  *     dist/require      the libraries as CommonJS, and their declarations
  *     dist/types        an ES module for each library that re-exports those declarations
+ *     dist/entries      the files that `quorate/NAME` resolves to. One pattern in package.json opens this directory, so
+ *                       it holds nothing else
  *
  * Node.js, Bun and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that
  * both imports and requires the package gets one copy of its classes. The code in dist/require is for the other
@@ -101,6 +103,19 @@ async function writeCommonJs(programs: string, to: string): Promise<void> {
   writeFileSync(path.join(to, 'package.json'), '{ "type": "commonjs" }\n');
 }
 
+function writeEntry(name: string, folder: string): void {
+  const files = {
+    js: `export * from '../programs/${name}.js';`,
+    'd.ts': `export * from '../types/${name}.js';`,
+    cjs: `module.exports = require('../require/${name}.js');`,
+    'd.cts': `export * from '../require/${name}.js';`,
+  };
+  mkdirSync(folder, { recursive: true });
+  for (const [ending, text] of Object.entries(files)) {
+    writeFileSync(path.join(folder, `${name}.${ending}`), `${text}\n`);
+  }
+}
+
 async function assemble(): Promise<void> {
   rmSync(DIST, { recursive: true, force: true });
 
@@ -119,6 +134,7 @@ async function assemble(): Promise<void> {
       .replace(/\.d\.ts$/, '.js');
     writeFileSync(path.join(forRequire, `${name}.d.ts`), `export * from './${entry}';\n`);
     writeFileSync(path.join(forImport, `${name}.d.ts`), `export * from '../require/${entry}';\n`);
+    if (name !== 'index' && name !== 'browser') writeEntry(name, path.join(DIST, 'entries'));
   }
 
   await writeCommonJs(programs, forRequire);

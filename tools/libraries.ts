@@ -8,6 +8,7 @@ export interface Library {
   readonly module: string;
 }
 
+/** The only list of the package's entry points. */
 export const LIBRARIES: readonly Library[] = [
   { name: 'index', module: 'library/dist/src/index.js' },
   { name: 'testing', module: 'member/dist/src/test-store.js' },

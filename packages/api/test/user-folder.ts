@@ -1,8 +1,10 @@
 /** Creates directories in which `quorate` is installed from the built bundles, as it would be for a user. */
-import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+
+import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { entryPoints } from '@quorate/testkit';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const PROGRAMS = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
@@ -18,8 +20,7 @@ export function userFolder(packages: readonly string[] = []): string {
   const modules = path.join(folder, 'node_modules');
   const quorate = path.join(modules, 'quorate');
   mkdirSync(quorate, { recursive: true });
-  const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { exports: object };
-  const entries = Object.keys(manifest.exports).filter((entry) => entry !== './package.json');
+  const entries = entryPoints();
   const exports = Object.fromEntries(entries.map((entry) => [entry, entry === '.' ? './index.js' : `${entry}.js`]));
   writeFileSync(path.join(quorate, 'package.json'), JSON.stringify({ name: 'quorate', type: 'module', exports }));
   for (const file of Object.values(exports)) {

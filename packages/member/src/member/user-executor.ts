@@ -203,8 +203,9 @@ export class UserExecutor extends ForwardingExecutor implements ServedExecutor {
       const failure = failureToCatchUp(result);
       if (failure !== undefined) done(failure);
       else if (this.refusalOf({ kind: 'root' }) !== undefined) done(permissionDenied);
-      else
+      else {
         done({ ok: true, value: { user: this.#caller?.user ?? '', revision: this.#executor.rights().auth.revision } });
+      }
     });
   }
 

@@ -12,7 +12,7 @@ import { prefixRange } from '@quorate/store/arguments/selection';
 import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue, RangeResult } from '@quorate/store/backend/backend';
 import { Extension } from '@quorate/store/backend/extension';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { keyIdOf, octets } from '@quorate/store/common/octets';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
 import { QueueReader } from './reader.js';

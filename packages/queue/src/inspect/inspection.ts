@@ -4,7 +4,7 @@ import type { CallOptions } from '@quorate/store/arguments/call-options';
 import { prefixRange } from '@quorate/store/arguments/selection';
 import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { KeyValue } from '@quorate/store/backend/backend';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { shareDeadline } from '@quorate/store/common/bounds';
 import { StoreError } from '@quorate/store/common/errors';
 import { octets } from '@quorate/store/common/octets';

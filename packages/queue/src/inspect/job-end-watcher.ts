@@ -95,8 +95,9 @@ class JobEndWatcher {
   async #reread(): Promise<void> {
     const keys = [...this.#waiters.keys()];
     const reader = new QueueReader(this.#store, this.#keys, () => ({ signal: this.#ended.signal }));
-    for (const [at, found] of (await reader.get(keys)).entries())
+    for (const [at, found] of (await reader.get(keys)).entries()) {
       if (found === undefined) this.#wake(keys[at] as string);
+    }
   }
 
   /** Watches until the next read is due. */

@@ -1,7 +1,7 @@
 /** Builds the conditions and operations of a worker's transactions. See keys.ts for the keys. */
 import type { Condition, Operation } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { dequeueOperations, unlockGroupOperation } from '../common/job-operations.js';
 import { type QueueKeys, RESULTS } from '../common/keys.js';
 import type { QueueSettings } from '../common/options.js';

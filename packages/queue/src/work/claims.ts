@@ -4,7 +4,7 @@ import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
 import { decodeUtf8 } from '@quorate/store/arguments/values';
 import { op } from '@quorate/store/backend/operations';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { withIdleTimeout } from '@quorate/store/common/progress';
 import type { Lease } from '@quorate/store/leases/leases';
 import { crashesOf, type QueueKeys } from '../common/keys.js';

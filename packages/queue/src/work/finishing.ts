@@ -4,15 +4,16 @@ import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { isRetryable, isStoreFull } from '@quorate/recipes/common/retry';
 import type { TxnResult } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { StoreError } from '@quorate/store/common/errors';
 import { CompletionWrites } from '../common/completion.js';
 import type { QueueSettings } from '../common/options.js';
 import { endPartOperations } from '../common/parts.js';
 import { type Claim, claimIn, type DoneJob, type FinishAndClaim } from './claim.js';
-import { ClaimOperations } from './claim-operations.js';
-import { ClaimWriter, lacksSpace } from './claim-writer.js';
-import { Releasing } from './releasing.js';
+import type { ClaimOperations } from './claim-operations.js';
+import type { ClaimWriter } from './claim-writer.js';
+import { lacksSpace } from './claim-writer.js';
+import type { Releasing } from './releasing.js';
 
 export class Finishing {
   readonly #store: BasicStore;

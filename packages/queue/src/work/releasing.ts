@@ -3,14 +3,14 @@
 import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { Operation } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
-import { BasicStore } from '@quorate/store/basic-store';
+import type { BasicStore } from '@quorate/store/basic-store';
 import { StoreError } from '@quorate/store/common/errors';
 import { delayOperations, dequeueOperations } from '../common/job-operations.js';
 import { jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob, textOfJob } from '../common/keys.js';
 import { endPartOperations, partEndOf } from '../common/parts.js';
 import { type Claim, type FailedJobMove, withCrashes } from './claim.js';
-import { ClaimOperations } from './claim-operations.js';
-import { ClaimWriter } from './claim-writer.js';
+import type { ClaimOperations } from './claim-operations.js';
+import type { ClaimWriter } from './claim-writer.js';
 
 export class Releasing {
   readonly #store: BasicStore;

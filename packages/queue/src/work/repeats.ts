@@ -217,8 +217,9 @@ export async function resumeRepeat(
         ? endOperations(keys, id, stored)
         : [...writeOperations(store, keys, id, stored, plan), ...waitOperations(store, keys, id, plan, timeAfter)];
     const isUnchanged = when.modRevision(found.key, '=', found.modRevision);
-    if ((await commitWithReserve(store, [isUnchanged], [op.delete(pause.key), ...writes], [], remaining())).succeeded)
+    if ((await commitWithReserve(store, [isUnchanged], [op.delete(pause.key), ...writes], [], remaining())).succeeded) {
       return true;
+    }
   }
 }
 

@@ -248,8 +248,7 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['valueBytesMax', '-1', 'a size from 0'],
   ['keysMax', 'many', 'a whole number of keys from 1'],
   ['raftLeader', 'yes', 'true or false'],
-  ['raftNodeId', 'node 1', 'printable characters without spaces'],
-  ['raftNodeId', 'x'.repeat(129), '1 to 128'],
+  ['raftNodeId', 'node1 # the first', 'a trailing comment'],
   ['raftJoinAddresses', 'localhost:8888,nowhere', 'separated by commas'],
   ['raftJoinAddresses', ':8888', 'host:port of a member'],
   ['raftTimeoutMs', 'soon', 'a duration'],
@@ -295,7 +294,7 @@ test('settings that conflict with each other are rejected', () => {
     refused({ flags: { raftAddress: 'localhost:8889' } }).join(),
     /QUORATE_PEER_LISTEN and QUORATE_LISTEN are both localhost:8889/,
   );
-  assert.match(refused({ flags: { raftTimeoutMs: '50ms' } }).join(), /SERVICE_RAFT_TIMEOUT 50ms is too short/);
+  assert.match(refused({ flags: { raftTimeoutMs: '5ms' } }).join(), /SERVICE_RAFT_TIMEOUT 5ms is too short/);
 });
 
 test('a wildcard address is never advertised', () => {
@@ -676,4 +675,9 @@ test('a size can be given in bytes or with a unit', () => {
   const flags = { historyBytesMax: '8MiB', segmentBytes: '1MiB', snapshotLogBytesMin: '2MiB', bodyBytesMax: '8MiB' };
   const config = accepted({ flags: { ...flags, keyBytesMax: '1KiB', valueBytesMax: '1MiB' } });
   assert.deepEqual([config.historyBytesMax, config.keyBytesMax], [8 * 2 ** 20, 1024]);
+});
+
+test('a server accepts the name and the priority of an embedded store', () => {
+  const config = accepted({ flags: { raftNodeId: 'my app', electionPriority: '0' } });
+  assert.deepEqual([config.raftNodeId, config.electionPriority], ['my app', 0]);
 });

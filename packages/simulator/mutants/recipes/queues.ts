@@ -43,7 +43,7 @@ export const queues: readonly Mutant[] = [
     planted: 'queue: a completion commits whatever has become of its claim',
     edits: [
       inQueue('work/finishing', 'this.#writer.excused.has(claim)', 'true'),
-      inQueue('work/finishing', '[this.#operations.isHeld(claim)] :', '[] :'),
+      inQueue('work/finishing', '? [this.#operations.isHeld(claim)]', '? []'),
     ],
   },
   {

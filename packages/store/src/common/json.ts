@@ -3,6 +3,7 @@
 import { messageOf } from '@quorate/common/message-of';
 import { invalid } from './errors.js';
 
+/** A value without fields. */
 type Scalar = string | number | boolean | null | undefined;
 type PlainJson = Scalar | readonly PlainJson[] | { readonly [name: string]: PlainJson };
 

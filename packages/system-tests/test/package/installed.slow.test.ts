@@ -21,7 +21,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { installerEnvironment, ProcessCluster, shareOf, WORKSPACES } from '@quorate/testkit';
+import { entryPoints, installerEnvironment, ProcessCluster, shareOf, WORKSPACES } from '@quorate/testkit';
 import { loadDeclarations, programExportingResults } from './exported-results.js';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
@@ -151,7 +151,7 @@ test('import and require() return the same classes, and the package loads withou
   const at = path.join(folder, 'user');
   const script = `const manifest = require('quorate/package.json');
     const leftOut = ['package.json', 'socket.io', ...Object.keys(manifest.peerDependencies)];
-    const entries = Object.keys(manifest.exports).filter((entry) => !leftOut.includes(entry.slice(2))).map((entry) => 'quorate' + entry.slice(1));
+    const entries = ${JSON.stringify(entryPoints())}.filter((entry) => !leftOut.includes(entry.slice(2))).map((entry) => 'quorate' + entry.slice(1));
     Promise.all(entries.map(async (entry) => {
       const [required, imported] = [require(entry), await import(entry)];
       for (const name of Object.keys(imported)) {
@@ -189,6 +189,14 @@ test('an option that requires the AWS SDK reports an error when the SDK is not i
   const backup = { url: 's3://bucket/a', keyFile: 'none', s3: { endpoint: 'http://127.0.0.1:1', awsSdk: true } };
   const script = `require('quorate').open(${JSON.stringify({ dir: 'with-sdk', backup })}).catch(({ message }) => console.log(message))`;
   assert.match(await run(process.execPath, ['-e', script], at), /npm install @aws-sdk\/credential-provider-node/);
+});
+
+test('the package opens no file besides its entry points', () => {
+  const { resolve } = createRequire(path.join(folder, 'user', 'program.js'));
+  assert.match(resolve('quorate/keyv'), /keyv\.c?js$/);
+  for (const name of ['quorate', 'index', 'browser', 'keyv.d', '../programs/quorate', 'dist/programs/quorate.js']) {
+    assert.throws(() => resolve(`quorate/${name}`), name);
+  }
 });
 
 test('every entry point resolves to the ES module for loaders that support require(esm)', () => {
@@ -366,7 +374,7 @@ test('a TypeScript project with default settings can export the result of any pu
 
 test('the package tarball passes the publint and attw checks', async () => {
   await run(linked(ROOT, 'publint'), [archive, '--strict'], ROOT);
-  await run(linked(ROOT, 'attw'), [archive, '--no-color'], ROOT);
+  await run(linked(ROOT, 'attw'), [archive, '--no-color', '--entrypoints', ...entryPoints()], ROOT);
 });
 
 test('the package imports only declared dependencies and Node.js built-ins', () => {

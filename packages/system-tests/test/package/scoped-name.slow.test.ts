@@ -10,7 +10,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
-import { shareOf } from '@quorate/testkit';
+import { entryPoints, shareOf } from '@quorate/testkit';
 import { ROOT } from '../deploy/tools.js';
 import { packedArchive, run } from './application.js';
 
@@ -24,7 +24,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set(['./package.json', './socket.io', 
 
 let folder = '';
 let archive = '';
-let manifest: { readonly name: string; readonly version: string; readonly exports: object };
+let manifest: { readonly name: string; readonly version: string };
 
 const registry = createServer(({ url, headers }, response) => {
   const { name, version } = manifest;
@@ -36,7 +36,7 @@ const registry = createServer(({ url, headers }, response) => {
 
 /** Returns a program that imports every entry point, and prints `hello`. */
 function programFor(imported: string): string {
-  const entries = Object.keys(manifest.exports).filter((entry) => !LEFT_OUT.has(entry));
+  const entries = entryPoints().filter((entry) => !LEFT_OUT.has(entry));
   return `${entries.map((entry) => `import '${imported}${entry.slice(1)}';`).join('\n')}
     import { open } from '${imported}';
     open({ dir: 'data' }).then(async (store) => {

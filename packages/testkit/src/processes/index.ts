@@ -18,6 +18,6 @@ export {
 export { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 export { type AddMemberOptions, ProcessCluster, type ProcessClusterOptions, STEADY_ENV } from './process-cluster.js';
 export { type ProcessExit, ProcessMember, type ProcessMemberOptions } from './process-member.js';
-export { QUORATE_ETCD, SHORT_LIVED_NODE, shortLived, skipWithoutEtcd } from './programs.js';
+export { entryPoints, QUORATE_ETCD, SHORT_LIVED_NODE, shortLived, skipWithoutEtcd } from './programs.js';
 export { SlowSyncs, withoutSlowSyncs } from './slow-syncs.js';
 export { type LinearizabilityCheck, Workload, type WorkloadOptions } from './workload.js';

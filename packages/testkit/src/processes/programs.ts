@@ -1,4 +1,5 @@
 /** Commands that tests use to start Quorate and etcd members. */
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { skipWithout } from '../common/tools.js';
@@ -26,4 +27,11 @@ export const QUORATE_ETCD: readonly string[] = shortLived('quorate-etcd');
 /** Returns the `skip` option of node:test for a test that needs etcd. */
 export function skipWithoutEtcd(): string | false {
   return skipWithout('etcd');
+}
+
+/** Returns the package's entry points, such as `.` and `./client`, from the list that the build has written. */
+export function entryPoints(): readonly string[] {
+  const files = readFileSync(path.join(PROGRAMS, '../../../../.build/libraries-entries.files'), 'utf8').split('\n');
+  const names = files.map((file) => path.basename(file, '.js')).filter((name) => name !== 'browser');
+  return names.map((name) => (name === 'index' ? '.' : `./${name}`));
 }

@@ -149,7 +149,11 @@ test('a job with a rate limit that crashes each new worker uses up its attempts'
   let starts = 0;
   for (let restarts = 0; restarts < 6; restarts++) {
     const worker = store.another();
-    const crash = () => new Promise(() => void (starts++, worker.crash()));
+    const crash = () =>
+      new Promise(() => {
+        starts += 1;
+        worker.crash();
+      });
     worker
       .queue('q')
       .work(crash, { onFailure: () => {} })
