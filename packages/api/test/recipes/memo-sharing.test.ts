@@ -55,7 +55,7 @@ test('a call inside the load of its own key ends, and the calls of a slow load g
   assert.deepEqual([await nested, await slow, loads], ['inner', ['slow', 'slow', 'slow', 'slow'], 2]);
 });
 
-test('clear() also stops a load that is stored between its turns', async (t) => {
+test('clear() also stops a load that is stored between its generations', async (t) => {
   for (const turnsBefore of [0, 1, 2]) {
     const store = testStore();
     const [admin, web] = [store.memo('m/', OPTIONS), store.another().memo('m/', OPTIONS)];
@@ -118,7 +118,7 @@ test('the calls that wait for a slow load start only one more', async () => {
   assert.deepEqual([new Set(await results), loads], [new Set([1]), 2]);
 });
 
-test('a load that began before clear() is not stored, although the turns have expired meanwhile', async () => {
+test('a load that began before clear() is not stored, although the generations have expired meanwhile', async () => {
   const store = testStore();
   const memo = store.memo<string>('m/', { ...OPTIONS, ttlMs: HOUR_MS });
   await memo.clear();

@@ -18,7 +18,7 @@ async function server(t: TestContext) {
   const { address } = await runEtcd(t);
   const store = await connect(address);
   const run = (command: string, input = '') =>
-    quorate([command, '-e', address], {}, { input: () => Readable.from([Buffer.from(input)]) });
+    quorate([...command.split(' '), '-e', address], {}, { input: () => Readable.from([Buffer.from(input)]) });
   return { store, run, [Symbol.asyncDispose]: () => store.close() };
 }
 
@@ -61,6 +61,14 @@ test('an export of a data directory has the real time of expiry', async (t) => {
     expireAt >= beforeMs + HOUR_MS - 1_000 && expireAt <= afterMs + HOUR_MS + 2_000,
     String(expireAt - afterMs),
   );
+});
+
+test("an import of a queue's own prefix lists the queue", async (t) => {
+  await using source = await server(t);
+  await using target = await server(t);
+  await source.store.queue('app/jobs').add(1);
+  assert.equal((await target.run('import', (await source.run('export app/')).out)).code, 0);
+  assert.notEqual(await target.store.kv.get('quorate/queues/app/jobs/'), undefined);
 });
 
 test('jobs start in their old order, however they were added', async (t) => {

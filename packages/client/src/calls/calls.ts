@@ -1,8 +1,8 @@
 /**
  * Sends calls to an endpoint, and retries them when that is safe.
  *
- * api/store/retries.ts decides which failures are retried. For all other failures, the error's `outcome` says whether
- * the request may have been applied.
+ * retries.ts of @quorate/store decides which failures are retried. For all other failures, the error's `outcome` says
+ * whether the request may have been applied.
  */
 
 import { type DeduplicatedWrite, RequestIdIssuer, systemClock } from '@quorate/api';

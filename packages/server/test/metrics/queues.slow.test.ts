@@ -64,6 +64,14 @@ test('a large number of delayed jobs does not distort the count of jobs waiting 
   await awaitLines(address, 'quorate_queue_unattended_jobs{queue="mail"} 200');
 });
 
+test('a repeat that is due counts as unattended, unless it is paused', async (t) => {
+  const { store, address } = await runPage(t);
+  const queue = store.queue('reports');
+  for (const id of ['due', 'paused']) await queue.repeat(id, { pattern: '* * * * * *', value: 0 });
+  await queue.pauseRepeat('paused');
+  await awaitLines(address, 'quorate_queue_unattended_jobs{queue="reports"} 1');
+});
+
 test('callers without the monitor permission see only totals instead of per-queue metrics', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
   const log = path.join(folder, 'audit.log');

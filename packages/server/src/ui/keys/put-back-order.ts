@@ -1,6 +1,6 @@
 /**
  * Orders the writes of a restore: by key, except that the keys of a job group keep their queue order (api's
- * recipes/queue/copying.ts).
+ * copying.ts of @quorate/queue).
  */
 import { groupPrefixOf, inGroupOrder } from '@quorate/queue/internal';
 import type { Key } from '@quorate/state-machine';

@@ -3,7 +3,7 @@
  *
  * A restore works out the same differences as its preview, from the revision that the preview saw, and compares each
  * key with that revision. So it never overwrites a change that the user has not seen. Differences that do not fit into
- * one transaction take several steps, each with a call of its own (restore-steps.ts).
+ * one transaction take several steps, each with a call of its own (put-back-steps.ts).
  */
 
 import { updateOf } from '@quorate/member/serving';
