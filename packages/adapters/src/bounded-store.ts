@@ -8,8 +8,7 @@ import { DELETING_ERRORS, EXTENT } from './waiting-calls.js';
 export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Promise<unknown>): Promise<boolean> {
   return writing.catch(async (error: unknown) => {
     if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') {
-      await remove();
-      DELETING_ERRORS.add(error as object);
+      DELETING_ERRORS.set(error as object, Boolean(await remove()));
     }
     throw error;
   });

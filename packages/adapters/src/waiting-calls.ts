@@ -20,8 +20,8 @@ export interface KeyWrite {
   readonly send: (hasDeletion: boolean) => Promise<boolean>;
 }
 
-/** The errors of writes that have deleted their entry instead. Such a write has replaced the earlier ones. */
-export const DELETING_ERRORS: WeakSet<object> = new WeakSet();
+/** The errors of writes that have deleted their entry instead, with whether it existed. */
+export const DELETING_ERRORS: WeakMap<object, boolean> = new WeakMap();
 
 export type KeyRead = () => Promise<Bytes | undefined>;
 
@@ -109,15 +109,10 @@ export class WaitingCalls {
     const covered = nextWrite < 0 ? calls : calls.slice(0, nextWrite);
 
     try {
-      let exists = await last.write.send(covered.some(({ write }) => write?.extent === EXTENT.all && !write.value));
-      let known: KeyWrite | undefined;
-      for (const call of covered) {
-        if (call.write !== undefined) {
-          this.#take(call).resolve(exists);
-          known = call.write.extent === EXTENT.all ? call.write : undefined;
-          if (known !== undefined) exists = known.value !== undefined;
-        } else if (known !== undefined) this.#take(call).resolve(known.value);
-      }
+      this.#settle(
+        covered,
+        await last.write.send(covered.some(({ write }) => write?.extent === EXTENT.all && !write.value)),
+      );
     } catch (error) {
       // A full store, or a value that is too large or no JSON, fails only this write. Earlier ones get their turn.
       const isOwn =
@@ -125,8 +120,21 @@ export class WaitingCalls {
           ? error.kind === 'invalid' || error.kind === 'no-space'
           : error instanceof TypeError;
       for (const call of isOwn ? [last] : covered) if (call.write !== undefined) this.#take(call).reject(error);
-      if (!DELETING_ERRORS.has(error as object)) return;
-      for (const call of covered) if (call.write !== undefined) this.#take(call).resolve(false);
+      // A write that has deleted its entry has replaced the earlier ones.
+      const existed = DELETING_ERRORS.get(error as object);
+      if (existed !== undefined) this.#settle(covered.slice(0, lastAt), existed);
+    }
+  }
+
+  /** Resolves writes as if each had been sent alone, and the reads whose result they show. */
+  #settle(calls: readonly Call[], exists: boolean): void {
+    let known: KeyWrite | undefined;
+    for (const call of calls) {
+      if (call.write !== undefined) {
+        this.#take(call).resolve(exists);
+        known = call.write.extent === EXTENT.all ? call.write : undefined;
+        if (known !== undefined) exists = known.value !== undefined;
+      } else if (known !== undefined) this.#take(call).resolve(known.value);
     }
   }
 

@@ -85,6 +85,13 @@ test('an oversized value causes one warning that names its key, and does not fai
   assert.match(String(mock.calls[0]?.arguments[0]), /^a value is too large/);
 });
 
+test('a deletion before an oversized value reports the entry that it has deleted', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const cache = new KeyvStore(testStore());
+  const calls = [cache.set('k', 'a'), cache.set('k', 'b'), cache.delete('k'), cache.set('k', 'x'.repeat(1_700_000))];
+  assert.deepEqual((await Promise.allSettled(calls))[2], { status: 'fulfilled', value: true });
+});
+
 test("a queued call's deadline starts when the call is made", async (t) => {
   const store = testStore();
   Object.defineProperty(store, 'defaultDeadlineMs', { value: 1_000 });

@@ -1,4 +1,7 @@
-/** Sends the checks of a server-side rate limit, either a sliding window or a token bucket (recipes/rate-limit). */
+/**
+ * Sends the checks of a server-side rate limit, either a sliding window or a token bucket (rate-limit/ of
+ * @quorate/recipes).
+ */
 import { parseDecimal } from '@quorate/proto/updates';
 import type { CallOptions } from './arguments/call-options.js';
 import { toOwnedBytes } from './arguments/checks.js';

@@ -29,6 +29,8 @@ const UNVERIFIED_MS_MAX = 48 * 3_600_000;
 export interface JudgedStatus extends Omit<MemberStatus, 'members'>, Pick<MemberReport, 'diskHang'> {
   /** Why the member has stopped serving in favour of a second cluster, if it has. */
   readonly givesWay?: string | undefined;
+  /** Whether the status is from an earlier poll than the others, so that it shows no lag. */
+  readonly isOld?: boolean;
   readonly lacksJoinAddress?: boolean | undefined;
 }
 
@@ -52,9 +54,9 @@ function rated(
 function lagProblems(views: readonly JudgedStatus[]): readonly Problem[] {
   const remedy =
     'a member that has just started, or receives a snapshot, catches up by itself. If the lag grows, check its disk, its CPU and its network';
-  return views.flatMap(({ name, appliedIndex }) => {
+  return views.flatMap(({ name, appliedIndex, isOld }) => {
     const lag = lagOf(appliedIndex, views);
-    return lag < LAG_MAX ? [] : { title: `${name} is ${lag.toLocaleString('en-US')} entries behind`, remedy };
+    return isOld || lag < LAG_MAX ? [] : { title: `${name} is ${lag.toLocaleString('en-US')} entries behind`, remedy };
   });
 }
 
@@ -85,7 +87,9 @@ export function problemsOf(
   nameOf: (id: number) => string,
   dateMs: number = Date.now(),
 ): Findings {
-  const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex).slice(0, 1);
+  // Only the leader's quota applies, and only the leader uploads.
+  const leader = views.filter(({ role }) => role === 'leader');
+  const deciding = (leader.length > 0 ? leader : views).slice(0, 1);
   const [backups, differences] = [backupProblems(views), check === undefined ? [] : checkProblems(check)];
   const isUnchecked = check?.result === 'not-checked';
   const damaged = (isReplaced: boolean): RatedProblem[] =>
@@ -103,7 +107,11 @@ export function problemsOf(
         'backups',
       ),
       ...damaged(false),
-      ...rated('warn', [...lagProblems(views), ...newest.flatMap(quotaProblems), ...certificateProblems(views, true)]),
+      ...rated('warn', [
+        ...lagProblems(views),
+        ...deciding.flatMap(quotaProblems),
+        ...certificateProblems(views, true),
+      ]),
     ],
     advisories: [
       ...rated('warn', [
@@ -115,7 +123,7 @@ export function problemsOf(
       ...rated('neutral', backups.filter(isFirstStart), 'backups'),
       ...rated(
         'warn',
-        newest.flatMap((view) => verifyProblems(view, dateMs)),
+        deciding.flatMap((view) => verifyProblems(view, dateMs)),
         'backups',
       ),
       ...damaged(true),

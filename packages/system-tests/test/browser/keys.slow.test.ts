@@ -85,7 +85,7 @@ browserTest('a deleted prefix can be viewed at a past revision and restored', as
   await using lock = await store.lock('back/job');
   await button(page, 'Put back…').click();
   await page.getByText('This brings back 2 keys.').waitFor();
-  await page.getByText('This skips 1 key.').waitFor();
+  await page.getByText('This skips 1 key: back/job/').waitFor();
   await checkAccessibility(page);
   await screenshot(page, 'history-restore');
   await button(page, 'Put back 2 keys').click();

@@ -28,7 +28,8 @@ for (const size of [1, 3]) {
       }
       t.diagnostic(`replaced after ${Math.round(performance.now() - begunMs)} ms`);
       const { code, out } = await quorate(['status', '--strict', '-e', cluster.addresses().join()]);
-      assert.equal(code, 1);
+      // A replaced file is a warning, because the cluster is whole again.
+      assert.equal(code, 0, out);
       assert.equal(out.match(/lost a file .*another program has removed.*rewrote its data/g)?.length, size);
       await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
       await bringAllBack(cluster);

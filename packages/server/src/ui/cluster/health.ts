@@ -34,10 +34,10 @@ export function assessHealth(
   });
 
   const { status } = round;
-  const views = round.members.flatMap(({ report }) =>
-    report ? { ...report.status, givesWay: report.server?.givesWay, diskHang: report.diskHang } : [],
+  const views = round.members.flatMap(({ report, isCurrent }) =>
+    report ? { ...report.status, isOld: !isCurrent, givesWay: report.server?.givesWay, diskHang: report.diskHang } : [],
   );
-  const check = status.members.length > 1 ? status.check : undefined;
+  const check = status.members.length > 1 || status.check?.result !== 'not-checked' ? status.check : undefined;
   const { stalls, refusals, faults, advisories } = problemsOf(views, check, nameOf);
   const warnings = [...unreachableProblems(members, status.name), ...members.flatMap(silenceProblems), ...faults];
   const notes = advisories.map((one) => (isFirstStart(one) ? { ...one, title: 'the cluster has started empty' } : one));

@@ -40,10 +40,9 @@ export async function pageByState<Row extends { readonly id: string; readonly st
       const rows = row && firstRows.get(row.state);
       if (row !== undefined && rows !== undefined) {
         counts[row.state as Row['state']] = (counts[row.state as Row['state']] ?? 0) + 1;
-        const text = matches(row.id) ? JSON.stringify(row) : '';
-        if (text !== '' && text.length <= ROW_CHARS_MAX) {
+        if (matches(row.id) && Object.values(row).join().length <= ROW_CHARS_MAX) {
           // The copy holds no slice of the record, which may have a megabyte.
-          if (rows.length < from + PAGE_ROWS) rows.push(JSON.parse(text) as Row);
+          if (rows.length < from + PAGE_ROWS) rows.push(structuredClone(row));
           total += 1;
         }
       }
