@@ -163,7 +163,9 @@ async function write(kind: string, options: InputOptions, lazyEntries: readonly 
   const trial = await buildWith([]);
   const merging = mergingChunks(await trial.generate({ comments: false }), lazyEntries);
   const build = await buildWith([options.plugins, ASCII_ONLY]);
-  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...merging, ...MAP_OPTIONS });
+  // An application's bundler needs the annotations of pure calls to drop the code that it does not use.
+  const comments = kind === 'libraries' && { annotation: true, jsdoc: false, legal: false };
+  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments, ...merging, ...MAP_OPTIONS });
   await Promise.all([trial.close(), build.close()]);
 
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));

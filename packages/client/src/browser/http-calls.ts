@@ -2,17 +2,12 @@
 
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/common/message-of';
-import {
-  type AnyMethod,
-  type Codec,
-  GRPC_CODES,
-  type MessageInit,
-  type Method,
-  parseJson,
-  SERVICES,
-} from '@quorate/proto';
+import type { AnyMethod, Codec, MessageInit, Method } from '@quorate/proto';
+import { parseJson } from '@quorate/proto/json/parse';
+import { SERVICES } from '@quorate/proto/messages/services.generated';
 import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
+import { GRPC_CODES } from '@quorate/proto/status';
 import { onProgressOf, pause } from '@quorate/store/common';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { explainDenial } from '../common/denials.js';

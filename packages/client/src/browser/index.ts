@@ -4,7 +4,7 @@
  */
 
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
-import { SERVICES } from '@quorate/proto';
+import { SERVICES } from '@quorate/proto/messages/services.generated';
 import { invalid } from '@quorate/store/common';
 import { ignoreDenialOfEtcd } from '../common/errors.js';
 import type { Password } from '../common/password.js';

@@ -1,9 +1,11 @@
 /** Makes the errors of failed requests. Each error's `outcome` says whether the request may have been applied. */
 
 import { type ErrorCode, type Outcome, StoreError } from '@quorate/api';
-import { etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
+import type { GrpcCodeName } from '@quorate/proto';
+import { etcdErrorNameOf } from '@quorate/proto/etcd-errors';
 import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS, type RefusalCode } from '@quorate/proto/refusals';
+import { GRPC_CODES } from '@quorate/proto/status';
 import { type CallFailure, outcomeOf } from '@quorate/store/common';
 
 export type { CallFailure };

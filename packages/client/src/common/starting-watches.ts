@@ -3,7 +3,8 @@
  * request reaches the server, and would miss a later write that overtakes that request.
  */
 import { type CallOptions, type KeyRange, onAbort, systemClock, type WatchSettings } from '@quorate/api';
-import { type AnyMethod, GRPC_CODES } from '@quorate/proto';
+import type { AnyMethod } from '@quorate/proto';
+import { GRPC_CODES } from '@quorate/proto/status';
 import { bounded, shareDeadline } from '@quorate/store/common';
 import { grpcError } from './errors.js';
 import { WatchedRanges } from './watched-ranges.js';

@@ -1,14 +1,9 @@
 /** The messages of etcd's watch service, as the Node.js and browser clients both use them. */
 import type { KeyRange, WatchEvent, WatchSettings } from '@quorate/api';
-import {
-  GRPC_CODES,
-  type MessageInit,
-  type WatchCreateRequest,
-  type WatchResponse,
-  type Event as WireEvent,
-} from '@quorate/proto';
+import type { MessageInit, WatchCreateRequest, WatchResponse, Event as WireEvent } from '@quorate/proto';
 import { refusalOf, statusOfCancellation } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
+import { GRPC_CODES } from '@quorate/proto/status';
 import type { GrpcError } from './errors.js';
 import { grpcError } from './errors.js';
 import { keyValueOf } from './results.js';

@@ -4,7 +4,8 @@
  * and a cache would miss the client's own write for longer.
  */
 import type { KeyRange } from '@quorate/api';
-import { type AnyMethod, type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
+import type { AnyMethod, MessageInit, TxnRequest } from '@quorate/proto';
+import { SERVICES } from '@quorate/proto/messages/services.generated';
 import { txnKeyRanges } from '@quorate/proto/txn-parts';
 import { type KeySpan, overlaps, spanOf } from '@quorate/store/arguments';
 

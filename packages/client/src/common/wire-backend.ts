@@ -20,14 +20,8 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import {
-  type MessageInit,
-  type Method,
-  type PutRequest,
-  type RangeRequest,
-  SERVICES,
-  type TxnRequest,
-} from '@quorate/proto';
+import type { MessageInit, Method, PutRequest, RangeRequest, TxnRequest } from '@quorate/proto';
+import { SERVICES } from '@quorate/proto/messages/services.generated';
 import { hasOperations } from '@quorate/proto/txn-parts';
 import { toOwnedBytes } from '@quorate/store/arguments';
 import { type PlainPutOptions, putOf } from '@quorate/store/internal';

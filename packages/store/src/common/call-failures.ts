@@ -3,9 +3,11 @@ import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Outcome } from './errors.js';
 
+export type { EtcdErrorName } from '@quorate/proto';
 // Re-exported for the simulator's fake server.
-export { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES } from '@quorate/proto';
+export { ETCD_ERRORS } from '@quorate/proto/etcd-errors';
 export { sessionLostMessage } from '@quorate/proto/request-ids';
+export { GRPC_CODES } from '@quorate/proto/status';
 
 /** The failure of a call. */
 export interface CallFailure extends ErrorStatus {

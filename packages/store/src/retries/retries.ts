@@ -1,9 +1,9 @@
 /** Decides which calls may be sent again. This file has no sockets and no clock, so that the simulator can run it. */
 
-import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import { parseNewSessionStart } from '@quorate/proto/request-ids';
+import { GRPC_CODES } from '@quorate/proto/status';
 import { type CallFailure, outcomeOf } from '../common/call-failures.js';
 import type { AttemptFailure, DeduplicatedWrite, RetryVerdict } from './request-ids.js';
 
