@@ -259,6 +259,6 @@ it('a member restores a backup that lacks only the bookkeeping in its rescued fi
 it("open() rejects restore: 'if-empty' without the `backup` option", async () => {
   await assert.rejects(
     open({ dir: tmpdir(), restore: 'if-empty' }),
-    /restore: 'if-empty' requires the "backup" option/,
+    /restore is "if-empty", which requires the "backup" option/,
   );
 });

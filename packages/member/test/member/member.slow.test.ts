@@ -353,7 +353,7 @@ describe('data directory checks', () => {
     it(`open() fails if the option "${setting}" is ${JSON.stringify(value)}`, async () => {
       await assert.rejects(open({ dir: folder(), [setting]: value }), {
         code: 'invalid-argument',
-        message: new RegExp(`${setting} is .*expected `),
+        message: new RegExp(`${setting} (?:is .*expected |100 is too short: it must be at least )`),
       });
     });
   }
