@@ -5,10 +5,10 @@ import { PrefixedStore, ttlOptions } from './prefixed-store.js';
 import { DELETING_ERRORS, EXTENT } from './waiting-calls.js';
 
 /** Deletes the previous value if the new one is too large. It is outdated, and a cache may drop any entry. */
-export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Promise<unknown>): Promise<boolean> {
+export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Promise<boolean>): Promise<boolean> {
   return writing.catch(async (error: unknown) => {
     if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large') {
-      DELETING_ERRORS.set(error as object, Boolean(await remove()));
+      DELETING_ERRORS.set(error as object, await remove());
     }
     throw error;
   });
@@ -16,7 +16,10 @@ export function deletingIfTooLarge(writing: Promise<boolean>, remove: () => Prom
 
 export class CacheStore extends PrefixedStore {
   protected override afterSet(key: string, writing: Promise<boolean>): Promise<boolean> {
-    return deletingIfTooLarge(writing, () => this.write(({ kv }) => kv.delete(this.prefix + key)));
+    return deletingIfTooLarge(
+      writing,
+      async () => (await this.write(({ kv }) => kv.delete(this.prefix + key))).deleted > 0,
+    );
   }
 }
 

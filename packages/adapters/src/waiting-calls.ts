@@ -126,7 +126,7 @@ export class WaitingCalls {
     }
   }
 
-  /** Resolves writes as if each had been sent alone, and the reads whose result they show. */
+  /** Resolves the writes that one request has replaced, and the reads whose result they show. */
   #settle(calls: readonly Call[], exists: boolean): void {
     let known: KeyWrite | undefined;
     for (const call of calls) {

@@ -90,6 +90,8 @@ test('a deletion before an oversized value reports the entry that it has deleted
   const cache = new KeyvStore(testStore());
   const calls = [cache.set('k', 'a'), cache.set('k', 'b'), cache.delete('k'), cache.set('k', 'x'.repeat(1_700_000))];
   assert.deepEqual((await Promise.allSettled(calls))[2], { status: 'fulfilled', value: true });
+  const again = [cache.delete('k'), cache.delete('k'), cache.set('k', 'x'.repeat(1_700_000))];
+  assert.deepEqual((await Promise.allSettled(again))[1], { status: 'fulfilled', value: false });
 });
 
 test("a queued call's deadline starts when the call is made", async (t) => {

@@ -89,7 +89,9 @@ export function problemsOf(
 ): Findings {
   // Only the leader's quota applies, and only the leader uploads.
   const leader = views.filter(({ role }) => role === 'leader');
-  const deciding = (leader.length > 0 ? leader : views).slice(0, 1);
+  const deciding = (leader.length > 0 ? leader : views)
+    .toSorted((one, other) => other.term - one.term || other.appliedIndex - one.appliedIndex)
+    .slice(0, 1);
   const [backups, differences] = [backupProblems(views), check === undefined ? [] : checkProblems(check)];
   const isUnchecked = check?.result === 'not-checked';
   const damaged = (isReplaced: boolean): RatedProblem[] =>
