@@ -22,7 +22,7 @@ export class Origins {
   readonly root: PartOrigin;
   /** The names of the stored fields that the output hides or converts. */
   readonly names: Set<string> = new Set();
-  /** Those of the names whose field is hidden, or is stored as a string. It could be a ciphertext. */
+  /** The names of the fields that are hidden, or are stored as a string, which could be a ciphertext. */
   readonly precious: Set<string> = new Set();
   readonly #objectOf = new Map<unknown, object>();
   /** The origin of each object of the output, and of each item's mark. */

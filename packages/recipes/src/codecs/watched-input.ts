@@ -1,7 +1,7 @@
 /** Records which fields a schema reads. Standard Schema does not list them, so the schema gets proxies of its input. */
 import { type Container, isContainer, snapshotOf } from './snapshots.js';
 
-/** What a schema has asked of one object of its input. */
+/** The reads that a schema has made of one object of its input. */
 export class Questions implements ProxyHandler<Container> {
   /** How often the schema has got each field. A field that it has only looked for has 0. */
   readonly reads: Map<string, number> = new Map();

@@ -21,7 +21,7 @@ import {
 
 /** A member that lags by at least this many log entries makes the cluster unhealthy. */
 const LAG_MAX = 10_000;
-/** So does live data that takes this share of the quota. History does not count, because the leader compacts it. */
+/** Live data above this share of the quota makes the cluster unhealthy. The leader compacts the history instead. */
 const QUOTA_SHARE_MAX = 0.8;
 /** Two days, so that a daily `quorate backup verify` may fail once without a warning. */
 const UNVERIFIED_MS_MAX = 48 * 3_600_000;
@@ -67,7 +67,8 @@ function quotaProblems({ storeBytes, historyBytes, quotaBytes, alarms }: JudgedS
   return [{ title, remedy: `a full store refuses writes: ${QUOTA_REMEDY}` }];
 }
 
-function verifyProblems({ backup }: JudgedStatus, dateMs: number): readonly Problem[] {
+function verifyProblems({ backup }: JudgedStatus): readonly Problem[] {
+  const dateMs = Date.now();
   if (dateMs - (backup?.verifiedMs ?? backup?.earliestMs ?? dateMs) <= UNVERIFIED_MS_MAX) return [];
   return [
     { title: 'no test restore has succeeded in the last two days', remedy: 'run `quorate backup verify` each day' },
@@ -85,7 +86,6 @@ export function problemsOf(
   views: readonly JudgedStatus[],
   check: CheckStatus | undefined,
   nameOf: (id: number) => string,
-  dateMs: number = Date.now(),
 ): Findings {
   // Only the leader's quota applies, and only the leader uploads.
   const leader = views.filter(({ role }) => role === 'leader');
@@ -123,11 +123,7 @@ export function problemsOf(
       ]),
       ...rated('warn', isUnchecked ? differences : [], 'checks'),
       ...rated('neutral', backups.filter(isFirstStart), 'backups'),
-      ...rated(
-        'warn',
-        deciding.flatMap((view) => verifyProblems(view, dateMs)),
-        'backups',
-      ),
+      ...rated('warn', deciding.flatMap(verifyProblems), 'backups'),
       ...damaged(true),
     ],
   };

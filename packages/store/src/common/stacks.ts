@@ -49,7 +49,7 @@ function isCallback(value: unknown): boolean {
   return typeof value === 'function';
 }
 
-/** What a program may have meant by a further argument. */
+/** The advice for a call that has an argument too many, by the name of the method. */
 const ADVICE: Readonly<Record<string, string>> = {
   add: 'jobs have no name, so call add(value, options)',
   txn: 'to run a function, call store.transact()',

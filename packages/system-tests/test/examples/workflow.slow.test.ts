@@ -32,7 +32,7 @@ const REFUNDED = ['pay', 'undo pay'];
 const RECALLED = ['pay', 'ship', 'undo ship', 'undo pay'];
 
 interface Story {
-  /** What the customer and the approver do, after the order was placed. `reach` waits until a step has begun. */
+  /** The customer and the approver act here, after the order was placed. `reach` waits until a step has begun. */
   readonly act: (orders: Orders, id: string, reach: (step: string) => Promise<void>) => Promise<unknown>;
   readonly state: string;
   /** The effects at the services, in order. */

@@ -36,6 +36,11 @@ export function toBase64(content: Uint8Array | string): string {
   return btoa(binary);
 }
 
+/** Returns one character per byte. Such strings sort as the store sorts keys. */
+export function rawOf(name: TextOrBytes): string {
+  return atob(typeof name === 'string' ? toBase64(name) : name.base64);
+}
+
 function byteEscape(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, '0')}`;
 }

@@ -1,8 +1,8 @@
 /** Says beforehand whether the user may make a change. The server decides in any case. */
 import { session } from './session.js';
-import { type TextOrBytes, toBase64, visibleText } from './text.js';
+import { rawOf, type TextOrBytes, visibleText } from './text.js';
 
-/** What a change writes: these keys, all keys below a prefix, or some keys below it. */
+/** A change writes these keys, all keys below a prefix, or some keys below it. */
 export type Written =
   | { readonly keys: readonly TextOrBytes[] }
   | { readonly all: TextOrBytes }
@@ -10,10 +10,6 @@ export type Written =
 
 /** Sorts after every byte. */
 const AFTER_ALL = '\u0100';
-
-function rawOf(name: TextOrBytes): string {
-  return atob(typeof name === 'string' ? toBase64(name) : name.base64);
-}
 
 /** Returns the reason for which a change would be refused. With `true`, its keys are unknown. */
 export function refusalOf(written: Written | true): string | undefined {

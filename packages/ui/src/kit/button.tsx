@@ -12,7 +12,7 @@ export interface ButtonProps {
   /** The name of a button that shows only an icon, or a fuller name than its text. */
   readonly label?: string | undefined;
   readonly small?: boolean | undefined;
-  /** What the action changes in the cluster. The button is disabled for a user who may not change that. */
+  /** The keys that the action writes. The button is disabled for a user who may not write them. */
   readonly writes?: Written | boolean | undefined;
   /** A string disables the button, and gives the reason. */
   readonly disabled?: boolean | string | undefined;

@@ -37,6 +37,11 @@ export function keyMatcherOf(filter: string): (key: Key) => boolean {
   return (key) => filter === '' || matches(Buffer.from(key, 'latin1').toString());
 }
 
+/** Reads a cursor that counts the rows of the earlier pages. */
+export function offsetOf(cursor: string | undefined): number {
+  return Math.max(0, Math.trunc(Number(cursor)) || 0);
+}
+
 export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest): Paged<string> {
   const matching = Array.from(names).filter(matcherOf(filter));
   const rest = matching.filter((name) => after === undefined || name > after).toSorted();

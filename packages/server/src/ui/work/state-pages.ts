@@ -5,7 +5,7 @@ import { keyRangeOf, prefixInterval } from '@quorate/state-machine/keyspace/key-
 import { NO_VERSION } from '@quorate/state-machine/keyspace/versions';
 import type { NamesRequest, PagedByState } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
-import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
+import { keyOf, matcherOf, offsetOf, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
 
 /** Work of parsing a record, and of the few lookups that give its state. */
@@ -23,7 +23,7 @@ export async function pageByState<Row extends { readonly id: string; readonly st
 ): Promise<PagedByState<Row>> {
   const interval = prefixInterval(keyOf(list.prefix));
   context.requirePermission({ kind: 'watch', ...keyRangeOf(interval) });
-  const [from, matches] = [Math.min(EARLIER_ROWS_MAX, Math.max(0, Math.trunc(Number(after)) || 0)), matcherOf(filter)];
+  const [from, matches] = [Math.min(EARLIER_ROWS_MAX, offsetOf(after)), matcherOf(filter)];
   const firstRows = new Map(list.states.map((state) => [state, [] as Row[]]));
   const counts: Partial<Record<Row['state'], number>> = {};
   let total = 0;

@@ -20,11 +20,6 @@ export function ofBytes(bytes: Uint8Array): JsonBytes {
   }
 }
 
-/** Returns one character per byte. Such strings sort as the store sorts keys. */
-export function rawOf({ base64 }: JsonBytes): string {
-  return atob(base64);
-}
-
 export function ofRaw(raw: string): JsonBytes {
   return ofBytes(fromBase64(btoa(raw)));
 }

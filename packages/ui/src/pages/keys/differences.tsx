@@ -4,10 +4,11 @@ import { useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { formatSize } from '../../common/format.js';
 import { useResource } from '../../common/resource.js';
+import { rawOf } from '../../common/text.js';
 import { Icon, KeyText, Loaded, Pill } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Difference, ValueSummary } from '../../protocol/keys.js';
-import { rawOf, toArgument } from './bytes.js';
+import { toArgument } from './bytes.js';
 import { Diff } from './diff.js';
 import { Kind } from './parts.js';
 

@@ -13,7 +13,7 @@ export interface Draft {
 /** The drafts by their key in base64. */
 export const drafts: { value: ReadonlyMap<string, Draft> } = signal(new Map());
 
-/** What the user has typed into the dialog New key. */
+/** The fields of the dialog New key, as the user has typed them. */
 export interface TypedKey {
   readonly name: string;
   readonly isHex: boolean;

@@ -3,11 +3,11 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
-import { visibleText } from '../../common/text.js';
+import { rawOf, visibleText } from '../../common/text.js';
 import { Button, type Column, Escaped, Flash, Icon, KeyText, Pill, Table, Time } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { FolderRow, SearchHit, Size } from '../../protocol/keys.js';
-import { asParam, ofRaw, param, rawOf } from './bytes.js';
+import { asParam, ofRaw, param } from './bytes.js';
 import { deleteKeys } from './deletions.js';
 import { drafts } from './drafts.js';
 

@@ -5,6 +5,7 @@ import { formatCount, formatNumber } from '../../common/format.js';
 import { persistedSignal } from '../../common/preferences.js';
 import { href, navigate, route, setParams } from '../../common/route.js';
 import { session } from '../../common/session.js';
+import { rawOf } from '../../common/text.js';
 import {
   Button,
   type Crumb,
@@ -19,7 +20,7 @@ import {
   Segmented,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { asParam, EMPTY_BYTES, ofRaw, ofText, param, rawOf } from './bytes.js';
+import { asParam, EMPTY_BYTES, ofRaw, ofText, param } from './bytes.js';
 import { deleteFolder } from './deletions.js';
 import { newKey } from './drafts.js';
 import { KeyPanel } from './key-panel.js';
