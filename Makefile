@@ -110,10 +110,10 @@ bench-jobs: build ## measure the client and the recipes beside Redis, in about 2
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 	@node bench/dist/jobs/failover.js $(if $(WRITE),--write)
 
-bench-features: build ## find slow corners: time every feature at two sizes, in about 15 minutes; WRITE=1 updates the benchmarks page
+bench-features: build ## find slow corners: time every feature at two sizes, in about 15 minutes
 	@sh tools/install-test-tools.sh redis
 	@$(if $(ETCD),true,sh tools/install-test-tools.sh benchmarks)
-	@node bench/dist/features/main.js $(if $(WRITE),--write)
+	@node bench/dist/features/main.js
 
 mutants: build ## plant bugs in copies of the code, check that each is still found, and write the table
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md

@@ -50,8 +50,7 @@ function medians(rounds: readonly Pair<Figures>[], figure: keyof Figures, digits
   return SYSTEMS.map((name) => shown(median(rounds.map((round) => round[name][figure])), digits));
 }
 
-function rates(rounds: readonly Pair<Figures>[] | undefined): string[] {
-  if (rounds === undefined) return [];
+function rates(rounds: readonly Pair<Figures>[]): string[] {
   return SYSTEMS.map((name) => medianAndRange(rounds.map((round) => round[name].perSecond)));
 }
 
@@ -113,26 +112,34 @@ function failoverTable({ failover }: Results): string {
   );
 }
 
-/** The README's table. It shows where Quorate is behind, too. */
+/** Formats Quorate's figure divided by etcd's. A ratio far below 1 needs a second digit. */
+function quotient(pair: readonly number[]): string[] {
+  const [etcd, quorate] = pair;
+  if (etcd === undefined || quorate === undefined) return [];
+  return [shown(quorate / etcd, quorate < etcd ? 2 : 1)];
+}
+
+/** The README's table of ratios. It shows where Quorate is behind, too. */
 function summary({ throughput, failover, lone }: Results): string {
-  const wait = (fault: Fault): string[] => [
-    `longest wait, ${fault}, ms`,
-    ...lossCells(failover[fault], SUMMARY_CLIENT, 'longestMs'),
-  ];
-  const idle = (figure: 'putMs' | 'residentMB', digits: number): string[] =>
-    SYSTEMS.flatMap((system) => {
-      const found = lone?.find(({ name }) => name.toLowerCase() === system);
-      return found === undefined ? [] : [shown(found[figure], digits)];
-    });
+  const rate = (rounds: readonly Pair<Figures>[] | undefined): string[] =>
+    rounds === undefined ? [] : [ratio(rounds)];
+  const waits = (losses: readonly Loss[]): number[] =>
+    losses.filter(({ client }) => client === SUMMARY_CLIENT).map(({ longestMs }) => longestMs);
+  const wait = (fault: Fault): string[] => {
+    const pair = failover[fault];
+    return quotient(pair === undefined ? [] : SYSTEMS.map((name) => median(waits(pair[name]))));
+  };
+  const idle = (figure: 'putMs' | 'residentMB'): string[] =>
+    quotient(SYSTEMS.flatMap((system) => lone?.find(({ name }) => name.toLowerCase() === system)?.[figure] ?? []));
 
   return table(
-    ['three members', 'etcd', 'Quorate'],
+    ['three members', 'better is', 'Quorate divided by etcd'],
     [
-      ...Object.entries(SUMMARY_ROWS).map(([title, { name }]) => [title].concat(rates(throughput[name]))),
-      ['a lone put, one a second, ms', ...idle('putMs', 1)],
-      wait('leader killed'),
-      wait('leader frozen'),
-      ['memory of an idle member, MB', ...idle('residentMB', 0)],
+      ...Object.entries(SUMMARY_ROWS).map(([title, { name }]) => [title, 'higher'].concat(rate(throughput[name]))),
+      ['latency of a lone put', 'lower', ...idle('putMs')],
+      ['pause of writes when the leader is killed', 'lower', ...wait('leader killed')],
+      ['pause of writes when the leader is frozen', 'lower', ...wait('leader frozen')],
+      ['memory of an idle member', 'lower', ...idle('residentMB')],
     ],
   );
 }

@@ -1,28 +1,22 @@
 /**
  * Measures the CPU time and the memory of every feature, through each interface, at a usual size and at ten times that.
- * docs/reference/benchmarks.md explains the method. It exits with 1 if a row fails or grows too fast.
+ * bench/README.md explains the method. It exits with 1 if a row fails or grows too fast.
  *
- *     node bench/dist/features/main.js [--write] [--rows REGEX] [--through REGEX] [--scale 1] [--before CHECKOUT]
+ *     node bench/dist/features/main.js [--rows REGEX] [--through REGEX] [--scale 1] [--before CHECKOUT]
  *
- * --write     puts the worst rows into that page, besides printing all
  * --through   chooses among embedded, shared, connect, browser, cli and page, and the peers Redis and etcd
  * --scale     multiplies all sizes
  * --before    adds a column for another built checkout
  */
-import { readFileSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { versionOf } from '../etcd/cluster.js';
 import { matching, positive } from '../etcd/options.js';
-import { withSections } from '../etcd/report.js';
-import { ETCD, ROOT } from '../etcd/systems.js';
+import { ROOT } from '../etcd/systems.js';
 import type { Cost } from './meter.js';
 import { gapOf, growsTooFast, isExcessive, type Result, tableOf, worstFirst } from './report.js';
 import { type Row, SCALE } from './row.js';
 import { COMPARED, INTERFACES, type Interface, jobOf, PEERS, type Peer, ROWS } from './rows.js';
 import { Runner } from './runner.js';
 
-const PUBLISHED_ROWS = 10;
 /** The further runs of a row that looks bad. V8's warm-up or a snapshot of the server may have spoiled the first. */
 const RETRIES = 2;
 const SUSPECT_GAP = 3;
@@ -31,16 +25,12 @@ const BROWSER_SCALE = 0.2;
 
 const { values } = parseArgs({
   options: {
-    write: { type: 'boolean', default: false },
     rows: { type: 'string' },
     through: { type: 'string' },
     scale: { type: 'string' },
     before: { type: 'string' },
   },
 });
-if (values.write && (values.rows ?? values.through ?? values.scale ?? values.before) !== undefined) {
-  throw new Error('--write needs the whole table: leave out the other options');
-}
 const scale = positive('scale', values.scale ?? '1');
 const rows = matching('rows', values.rows, Object.keys(ROWS));
 const chosen = matching('through', values.through, [...PEERS, ...INTERFACES]);
@@ -132,15 +122,7 @@ for (const through of INTERFACES) {
   );
 }
 
-const sorted = worstFirst(results);
 const excessive = results.filter(growsTooFast).length;
 const verdict = `The ${rows.length} features make ${results.length} rows, of which ${excessive} grow too fast.`;
-console.log(`${tableOf(sorted)}\n\n${verdict}`);
-
-if (values.write && process.exitCode === undefined) {
-  const file = path.join(ROOT, 'docs/reference/benchmarks.md');
-  const worst = sorted.filter(({ row }, at) => sorted.findIndex((other) => other.row === row) === at);
-  const features = `${verdict} The ratios to etcd are to its version ${/\d[\d.]+/.exec(versionOf(ETCD))?.[0]}.\n\n${tableOf(worst.slice(0, PUBLISHED_ROWS))}`;
-  writeFileSync(file, withSections(readFileSync(file, 'utf8'), { features }));
-}
+console.log(`${tableOf(worstFirst(results))}\n\n${verdict}`);
 if (excessive > 0) process.exitCode = 1;

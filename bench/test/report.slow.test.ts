@@ -45,26 +45,26 @@ function assertLine(section: string, line: string): void {
   assert.ok(TEXTS[section]?.split('\n').includes(line), `${line} is not in\n${TEXTS[section]}`);
 }
 
-test('the README and the benchmarks page show the same median throughput', () => {
+test('the README and the benchmarks page show the same ratio of throughput', () => {
   const rates = '2,000 (1,000-4,000) | 4,000 (4,000-12,000)';
-  assertLine('summary', `| puts a second, 64 at once | ${rates} |`);
+  assertLine('summary', '| puts a second, 64 at once | higher | 3.0 (2.0-4.0) |');
   assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
 });
 
 test('the ceiling is the rate at which the median CPU time of a saturated member fills one thread', () => {
   assertLine('ceiling', '| put of random keys, 1,008 in flight | 15 (5-15) | 67,000 |');
-  assertLine('summary', '| puts a second, 1,008 at once | 4,000 (4,000-4,000) | 8,000 (8,000-24,000) |');
+  assertLine('summary', '| puts a second, 1,008 at once | higher | 2.0 (2.0-6.0) |');
 });
 
 test('the README compares failover times that were measured with the same client', () => {
-  assertLine('summary', '| longest wait, leader killed, ms | 800 (700-900) | 55 (50-60) |');
+  assertLine('summary', '| pause of writes when the leader is killed | lower | 0.07 |');
   assertLine('failover', `| leader killed | ${GO} | 800 (700-900) | 55 (50-60) | 2 (2-2) | 1 (1-1) |`);
   assertLine('failover', '| leader killed | `connect()` |  | 20 (10-30) |  | 0 (0-0) |');
 });
 
 test('a measurement that failed is shown as missing', () => {
   assertLine('failover', `| leader frozen | ${GO} |${' not measured |'.repeat(4)}`);
-  assertLine('summary', '| a lone put, one a second, ms | not measured | not measured |');
+  assertLine('summary', '| latency of a lone put | lower | not measured |');
 });
 
 test('updating a page replaces only the text between the marker comments', () => {
