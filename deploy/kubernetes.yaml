@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 spec:
   podSelector:
     matchLabels:
@@ -39,8 +39,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 spec:
   maxUnavailable: 1
   # Without a majority no pod is ready, and the budget would block the drain of every member's node.
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 automountServiceAccountToken: false
 ---
 # Source: quorate/templates/bootstrap.yaml
@@ -75,8 +75,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 data:
   # The first pods bootstrap the cluster together, once every pod of the next list has responded as empty.
   QUORATE_BOOTSTRAP_EXPECT: "3"
@@ -94,8 +94,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 data:
   leave.mjs: |
     // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves
@@ -226,8 +226,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 data:
   live.env: |
     # The chart's value liveSettings.
@@ -242,8 +242,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 rules:
   # To see how many pods there are to be.
   - apiGroups: [apps]
@@ -260,8 +260,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -282,8 +282,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
     app.kubernetes.io/component: client
 spec:
   type: ClusterIP
@@ -306,8 +306,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -331,8 +331,8 @@ metadata:
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: 0.16.0
-    helm.sh/chart: quorate-0.16.0
+    app.kubernetes.io/version: 0.17.0
+    helm.sh/chart: quorate-0.17.0
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
@@ -356,8 +356,8 @@ spec:
         app.kubernetes.io/instance: quorate
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: quorate
-        app.kubernetes.io/version: 0.16.0
-        helm.sh/chart: quorate-0.16.0
+        app.kubernetes.io/version: 0.17.0
+        helm.sh/chart: quorate-0.17.0
     spec:
       serviceAccountName: quorate
       automountServiceAccountToken: true
@@ -400,7 +400,7 @@ spec:
               app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: quorate:0.16.0
+          image: quorate:0.17.0
           imagePullPolicy: IfNotPresent
           args:
             - serve

@@ -21,7 +21,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: restore
-      image: quorate:0.16.0
+      image: quorate:0.17.0
       args:
         - snapshot
         - restore

@@ -24,7 +24,7 @@ services:
   # Rehearses a restore: docker compose -f compose.yaml -f backup.yaml run --rm verify
   verify:
     profiles: [tools]
-    image: ${QUORATE_IMAGE:-quorate:0.16.0}
+    image: ${QUORATE_IMAGE:-quorate:0.17.0}
     command: [backup, verify]
     read_only: true
     cap_drop: [ALL]

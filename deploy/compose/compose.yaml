@@ -3,7 +3,7 @@
 name: quorate
 
 x-member: &member
-  image: ${QUORATE_IMAGE:-quorate:0.16.0}
+  image: ${QUORATE_IMAGE:-quorate:0.17.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -2,7 +2,7 @@
 
 /** Quorate's version. */
 // A bundled application has no package.json to read this number from. A test compares the two.
-export const QUORATE_VERSION: string = '0.16.0';
+export const QUORATE_VERSION: string = '0.17.0';
 /** Version of etcd whose API is served. */
 export const ETCD_VERSION = '3.7.1';
 /** The reported cluster and storage version: etcd's major and minor version, with the patch number set to 0. */
