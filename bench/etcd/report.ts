@@ -119,15 +119,19 @@ function quotient(pair: readonly number[]): string[] {
   return [shown(quorate / etcd, quorate < etcd ? 2 : 1)];
 }
 
+function medianWait(losses: readonly Loss[]): number {
+  return median(losses.filter(({ client }) => client === SUMMARY_CLIENT).map(({ longestMs }) => longestMs));
+}
+
 /** The README's table of ratios. It shows where Quorate is behind, too. */
 function summary({ throughput, failover, lone }: Results): string {
-  const rate = (rounds: readonly Pair<Figures>[] | undefined): string[] =>
-    rounds === undefined ? [] : [ratio(rounds)];
-  const waits = (losses: readonly Loss[]): number[] =>
-    losses.filter(({ client }) => client === SUMMARY_CLIENT).map(({ longestMs }) => longestMs);
+  const rate = ({ name }: Row): string[] => {
+    const rounds = throughput[name];
+    return rounds === undefined ? [] : [ratio(rounds)];
+  };
   const wait = (fault: Fault): string[] => {
     const pair = failover[fault];
-    return quotient(pair === undefined ? [] : SYSTEMS.map((name) => median(waits(pair[name]))));
+    return quotient(pair === undefined ? [] : SYSTEMS.map((name) => medianWait(pair[name])));
   };
   const idle = (figure: 'putMs' | 'residentMB'): string[] =>
     quotient(SYSTEMS.flatMap((system) => lone?.find(({ name }) => name.toLowerCase() === system)?.[figure] ?? []));
@@ -135,7 +139,7 @@ function summary({ throughput, failover, lone }: Results): string {
   return table(
     ['three members', 'better is', 'Quorate divided by etcd'],
     [
-      ...Object.entries(SUMMARY_ROWS).map(([title, { name }]) => [title, 'higher'].concat(rate(throughput[name]))),
+      ...Object.entries(SUMMARY_ROWS).map(([title, row]) => [title, 'higher'].concat(rate(row))),
       ['latency of a lone put', 'lower', ...idle('putMs')],
       ['pause of writes when the leader is killed', 'lower', ...wait('leader killed')],
       ['pause of writes when the leader is frozen', 'lower', ...wait('leader frozen')],
