@@ -22,6 +22,7 @@ const pages = [
   'bench/README.md',
   'tools/README.md',
   ...manual,
+  ...filesOf('packages', 'API.md'),
   ...['packages', 'examples', 'deploy'].flatMap((folder) => filesOf(folder, 'README.md')),
 ];
 const shownToUsers = [

@@ -38,12 +38,17 @@ export function checkLinks(
   return problems;
 }
 
-/** Replaces each link to a file that `root` lacks with the link's label and the file's path. */
-export function withoutDeadLinks(root: string, page: string, text: string): string {
+/** Whether users get a file of the repository, in the package and on the site. The rest is for Quorate's developers. */
+export function isForUsers(file: string): boolean {
+  return /^(?:docs(?!\/internals)|examples|deploy(?!\/Dockerfile)|(?:README|CHANGELOG|SECURITY)\.md$)/.test(file);
+}
+
+/** Replaces each link to a file that users do not get with the link's label and the file's path. */
+export function withoutDeadLinks(page: string, text: string): string {
   return text.replaceAll(CODE_OR_LINK, (whole, label: string | undefined, file: string) => {
     if (label === undefined || file === '') return whole;
     const target = path.join(path.dirname(page), file).replaceAll(path.sep, '/');
-    if (existsSync(path.join(root, target))) return whole;
+    if (isForUsers(target)) return whole;
     const place = `\`${target}\` in the repository`;
     return target.endsWith(label.replaceAll('`', '')) ? place : `${label} (${place})`;
   });

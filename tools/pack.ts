@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { withoutDeadLinks } from './links.js';
+import { isForUsers, withoutDeadLinks } from './links.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const OUTPUT = path.resolve(process.argv[2] ?? ROOT);
@@ -41,8 +41,9 @@ function repository(): { readonly type: 'git'; readonly url: string } | undefine
 }
 
 /** An example that has run leaves a data directory, whose socket Node.js 20 refuses to copy. */
-function isNotData(source: string): boolean {
-  return !path.basename(source).startsWith('data');
+function isCopied(source: string): boolean {
+  const file = path.relative(ROOT, source).replaceAll(path.sep, '/');
+  return isForUsers(file) && !/^examples\/(?:.*\/)?data/.test(file);
 }
 
 /** The manual also links to sources, which the package lacks. Those links become text that names the file. */
@@ -50,7 +51,7 @@ function unlinkRepositoryFiles(root: string): void {
   const pages = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
   for (const page of pages) {
     const file = path.join(root, page);
-    writeFileSync(file, withoutDeadLinks(root, page, readFileSync(file, 'utf8')));
+    writeFileSync(file, withoutDeadLinks(page, readFileSync(file, 'utf8')));
   }
 }
 
@@ -65,9 +66,10 @@ try {
   for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md']) {
     copyFileSync(path.join(ROOT, file), path.join(folder, file));
   }
-  cpSync(path.join(ROOT, 'docs'), path.join(folder, 'docs'), { recursive: true });
-  cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
-  cpSync(path.join(ROOT, 'deploy'), path.join(folder, 'deploy'), { recursive: true, filter: isNotDockerfile });
+  // package.json then selects among these files, so that a user's own stay out.
+  for (const name of ['docs', 'examples', 'deploy']) {
+    cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true, filter: isCopied });
+  }
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 
@@ -83,9 +85,4 @@ try {
   }
 } finally {
   rmSync(folder, { recursive: true, force: true });
-}
-
-/** The Dockerfile builds from the sources. package.json names the other files, so that a user's own stay out. */
-function isNotDockerfile(file: string): boolean {
-  return !path.basename(file).startsWith('Dockerfile');
 }

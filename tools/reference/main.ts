@@ -36,8 +36,9 @@ const blocks = new Map([
   ['metrics', metricsBlock()],
   ['page-calls', pageCallsBlock()],
 ]);
+const pages = [...filesOf('docs', '.md'), ...filesOf('packages', 'API.md')];
 const files = new Map([
-  ...fillBlocks(new Map(filesOf('docs', '.md').map((page) => [page, textOf(page)])), blocks),
+  ...fillBlocks(new Map(pages.map((page) => [page, textOf(page)])), blocks),
   [LIMITS_PAGE, fillLimits(textOf(LIMITS_PAGE))],
   ['docs/reference/openapi.json', openApiDocument()],
   ...entries.map((entry) => [`tools/api-report/${entry.name}.txt`, exportsReport(entry)] as const),

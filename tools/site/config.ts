@@ -4,11 +4,11 @@ import { anchorOf } from '../reference/markdown.js';
 import { columnTitles, indentation, inlineCode } from './markup.js';
 import { sidebar } from './sidebar.js';
 
-/** Ranks the guide first, and the lists and the internals last. VitePress sends this function's text to the browser. */
+/** Ranks the guide first, and files outside docs/ last. VitePress sends this function's text to the browser. */
 function boostDocument(id: string): number {
   if (id.includes('/docs/guide/')) return 4;
   if (id.includes('/docs/operating/')) return 3;
-  return /\/docs\/(?!internals)/.test(id) ? 1 : 0.5;
+  return id.includes('/docs/') ? 1 : 0.5;
 }
 
 export const config: UserConfig<DefaultTheme.Config> = {

@@ -1,9 +1,10 @@
 /**
- * Collects the site's pages: the manual, and whatever it links to. A linked source file or folder becomes a page too,
- * so that no link needs a network. Paths start at the repository's root, which is the current directory.
+ * Collects the site's pages: the manual, and the examples and deployment files that it links to. Those become pages
+ * too, so that no link needs a network. Paths start at the repository's root, which is the current directory.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { posix } from 'node:path';
+import { withoutDeadLinks } from '../links.js';
 
 export const CONTENTS = 'docs/README.md';
 /** Matches code, which stays as it is, or the file of a relative link. */
@@ -49,7 +50,8 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
   const files = new Map<string, string | Buffer>();
   for (const page of linked) {
     if (!page.endsWith('.md')) continue;
-    const text = readFileSync(page, 'utf8').replaceAll(CODE_OR_LINK, (code, link: string | undefined) => {
+    const original = withoutDeadLinks(page, readFileSync(page, 'utf8'));
+    const text = original.replaceAll(CODE_OR_LINK, (code, link: string | undefined) => {
       if (link === undefined) return code;
       const target = targetOf(page, link);
       if (!existsSync(target)) throw new Error(`${page}: there is no ${target}`);

@@ -2,16 +2,17 @@
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { DefaultTheme } from 'vitepress';
+import { isForUsers } from '../links.js';
 import { CONTENTS, siteFileOf, targetOf } from './pages.js';
 
 type Item = DefaultTheme.SidebarItem;
 
 const LINK = /\[([^\]]+)\]\(([^)#]+\.md)\)/g;
-/** Pages that list their folder's other pages, which the contents leave out. */
-const INDEXES = ['docs/reference/api/README.md', 'docs/internals/README.md', 'docs/internals/decisions/README.md'];
+/** The page that lists its folder's other pages, which the contents leave out. */
+const INDEX = 'docs/reference/api/README.md';
 
 function capitalized(text: string): string {
-  return /^(?:etcd|gRPC)|\(\)$/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+  return /^etcd|\(\)$/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Returns an item for each link of `text` to a page that is not yet `listed`. */
@@ -19,9 +20,10 @@ function itemsOf(page: string, text: string, listed: Set<string>): Item[] {
   return [...text.matchAll(LINK)].flatMap(([, label = '', link = '']): Item[] => {
     const file = targetOf(page, link);
     if (listed.has(file) || (page !== CONTENTS && !file.startsWith(posix.dirname(page)))) return [];
+    if (!isForUsers(file)) return [];
     listed.add(file);
     const item = { text: capitalized(label), link: `/${siteFileOf(file)}` };
-    if (!INDEXES.includes(file)) return [item];
+    if (file !== INDEX) return [item];
     const rows = readFileSync(file, 'utf8').match(/^[|-] .*/gm) ?? [];
     return [{ ...item, collapsed: true, items: itemsOf(file, rows.join('\n'), listed) }];
   });

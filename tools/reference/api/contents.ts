@@ -6,6 +6,8 @@
 export interface Page {
   /** File name without `.md`. */
   readonly name: string;
+  /** The path of a low-level entry point's page, which stays out of the manual. */
+  readonly file?: string;
   /** The entry point whose exports the sections list. `browser:connect` names an export of another entry point. */
   readonly entry: string;
   readonly sections: Readonly<Record<string, readonly string[]>>;
@@ -145,6 +147,7 @@ export const PAGES: readonly Page[] = [
   },
   {
     name: 'raft',
+    file: 'packages/raft/API.md',
     entry: 'raft',
     sections: { 'The core': ['Raft', 'RaftConfig', 'InitialState', 'Ready', 'Entry', 'HardState', 'ProposeResult'] },
     isBrief: true,
@@ -152,6 +155,7 @@ export const PAGES: readonly Page[] = [
   },
   {
     name: 'simulator',
+    file: 'packages/simulator/API.md',
     entry: 'simulator',
     sections: {
       'Your own state machine': ['simulate', 'SimulateOptions', 'MachineUnderTest', 'Machine', 'Caller', 'Simulated'],
@@ -162,6 +166,7 @@ export const PAGES: readonly Page[] = [
   },
   {
     name: 'proto',
+    file: 'packages/proto/API.md',
     entry: 'proto',
     sections: { 'Codecs and methods': ['Codec', 'Method', 'Writer'] },
     isBrief: true,
@@ -169,6 +174,7 @@ export const PAGES: readonly Page[] = [
   },
   {
     name: 'grpc',
+    file: 'packages/grpc/API.md',
     entry: 'grpc',
     sections: { 'The server': ['GrpcServer', 'GrpcServerOptions', 'UnaryCall', 'StreamCall'] },
     isBrief: true,

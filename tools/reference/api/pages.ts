@@ -1,4 +1,5 @@
 /** Writes the pages of the API reference. */
+import { posix } from 'node:path';
 import { anchorOf, code, codeBlock, paragraphs, table } from '../markdown.js';
 import { PAGES, type Page } from './contents.js';
 import { checkExamples, exampleOf, type Place } from './examples.js';
@@ -17,6 +18,11 @@ export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, s
     ...PAGES.map((page) => [`api/${page.name}`, pages.page(page)] as const),
     ['api/index', paragraphs(...entries.map((entry) => pages.index(entry)))],
   ]);
+}
+
+/** Returns the path of a page, or without one that of the index. */
+function fileOf(page: Page | undefined): string {
+  return page?.file ?? `docs/reference/api/${page?.name ?? 'README'}.md`;
 }
 
 class Pages {
@@ -71,15 +77,16 @@ class Pages {
     return paragraphs(contents.join('\n'), ...texts, this.#rest(page));
   }
 
-  /** Lists the public exports of an entry point. Throws if no page has one of them. */
-  index({ specifier, exports }: EntryPoint): string {
+  /** Lists the public exports of an entry point of the manual. Throws if no page has one of them. */
+  index({ name: entry, specifier, exports }: EntryPoint): string {
     this.#page = undefined;
     const listed = exports.filter(({ isInternal }) => !isInternal);
     const lost = listed.find(({ declaration }) => !this.#places.has(declaration));
     if (lost !== undefined) {
       throw new Error(`tools/reference/api/contents.ts: no section has ${lost.name} of ${specifier}`);
     }
-    const links = listed.filter((one) => !isMessage(one)).map(({ name, declaration }) => this.#link(name, declaration));
+    if (PAGES.some((page) => page.entry === entry && page.file !== undefined)) return '';
+    const links = listed.map(({ name, declaration }) => this.#link(name, declaration));
     return paragraphs(`### ${specifier}`, links.join(', '));
   }
 
@@ -106,7 +113,8 @@ class Pages {
   #link(label: string, to: Declaration | Member, text: string = code(label)): string {
     const place = this.#places.get(to);
     if (place === undefined) return text;
-    return `[${text}](${place.page === this.#page ? '' : `${place.page.name}.md`}#${place.anchor})`;
+    const file = posix.relative(posix.dirname(fileOf(this.#page)), fileOf(place.page));
+    return `[${text}](${place.page === this.#page ? '' : file}#${place.anchor})`;
   }
 
   #heading(level: string, what: Declaration | Member): string {

@@ -1,7 +1,7 @@
 /**
  * Users and roles, as etcd has them. Names are strings with one char per byte, like keys.
  *
- * Users and roles require cluster version 3. The store sees only password hashes, never the passwords.
+ * The store sees only password hashes, never the passwords.
  */
 
 export type PermissionType = 'read' | 'write' | 'readwrite';

@@ -40,7 +40,7 @@ const TERMS = {
 };
 /** The source of the Helm chart's values is their reference. */
 const HELM_VALUES = 'values_yaml';
-const USERS_PAGES = new RegExp(`^index|^docs/(?!internals)|${HELM_VALUES}`);
+const USERS_PAGES = new RegExp(`^index|^docs/|${HELM_VALUES}`);
 const DESK_PIXELS = 1400;
 const PHONE_PIXELS = 390;
 /** The narrowest cell in which a sentence can be read. */
@@ -133,9 +133,10 @@ tabTest(
     assert.equal(await (await fetch(new URL(OPENAPI, url))).text(), readFileSync(path.join(ROOT, OPENAPI), 'utf8'));
     const sidebar = await page.locator('.VPSidebar').innerHTML();
     const unlisted = filesIn(path.join(ROOT, 'docs'), '.md').filter(
-      (file) => !sidebar.includes(`/docs/${file.slice(0, -3)}.html`),
+      (file) => !file.startsWith('internals') && !sidebar.includes(`/docs/${file.slice(0, -3)}.html`),
     );
     assert.deepEqual(unlisted, ['README.md']);
+    assert.doesNotMatch(filesIn(SITE, '.html').join(), /internals|packages/);
     await screenshot(page, 'manual');
 
     await hydrated(page);

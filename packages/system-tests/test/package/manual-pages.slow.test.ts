@@ -60,19 +60,19 @@ test('no link in the archive is broken', () => {
 
 test('each file that a page names is in the archive, or is said to need a clone', () => {
   const pages = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
-  // The contents of the internals say it once for all their pages.
-  const internals = path.join('docs', 'internals');
-  assert.match(readFileSync(path.join(unpacked, internals, 'README.md'), 'utf8'), NEEDS_CLONE);
-
-  const named = pages
-    .filter((page) => !page.startsWith(internals))
-    .flatMap((page) => filesNamedIn(readFileSync(path.join(unpacked, page), 'utf8')).map((file) => ({ page, file })));
+  const named = pages.flatMap((page) =>
+    filesNamedIn(readFileSync(path.join(unpacked, page), 'utf8')).map((file) => ({ page, file })),
+  );
   assert.ok(named.some(({ file }) => file === 'deploy/systemd/live.env'));
   // The reader creates Compose's file of variables.
   assert.deepEqual(
     named.filter(({ file }) => !existsSync(path.join(unpacked, file)) && file !== 'deploy/compose/.env'),
     [],
   );
+});
+
+test('the archive leaves out the internals', () => {
+  assert.ok(!existsSync(path.join(unpacked, 'docs', 'internals')));
 });
 
 test('the archive has all of deploy/ but the Dockerfile, which builds from the sources', () => {
