@@ -336,7 +336,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "e4b5545c99ca0598667ad1baca645a761301bef4d74e336a6c59e1840b886e16"
+    quorate/pod-checksum: "1961fd486fa4d4d462ef6a4459256a8ddf01177caf98653c6ccc619d12959d4a"
 spec:
   replicas: 3
   serviceName: quorate-headless

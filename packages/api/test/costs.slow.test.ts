@@ -1,5 +1,5 @@
 /**
- * Measures the tables of docs/reference/costs.md, and compares them with the page. With `REWRITE=1`, it writes the
+ * Measures the tables of docs/internals/costs.md, and compares them with the page. With `REWRITE=1`, it writes the
  * page.
  */
 import assert from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { JobError, op, type Store, when } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { type Cost, CostMeter, VALUE, WITH_TIMERS } from './cost-meter.js';
 
-const PAGE = new URL('../../../../docs/reference/costs.md', import.meta.url);
+const PAGE = new URL('../../../../docs/internals/costs.md', import.meta.url);
 const [ROUNDS_MIN, ROUNDS_MAX] = [2, 8];
 const HOUR_MS = 3_600_000;
 const JSON_VALUE = JSON.stringify(VALUE);

@@ -1,4 +1,4 @@
-/** Follows "Grow an embedded member to three" in the reference, with a process for each member. */
+/** Follows "From one embedded member to three" in docs/operating/growing.md, with a process for each member. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,9 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { userFolder } from './user-folder.js';
 
-const PAGE = readFileSync(new URL('../../../../docs/reference/rare-cases-of-servers.md', import.meta.url), 'utf8');
-const [FIRST = '', SECOND = '', FINAL = ''] = Array.from(PAGE.matchAll(/```js\n([^]*?)```/g), ([, code]) => code);
-const THIRD = SECOND.replace('data-2', 'data-3').replace('node2', 'node3').replace(':21002', ':21003');
+const PROGRAM = readFileSync(new URL('../../../../examples/embedding/grow.mjs', import.meta.url), 'utf8');
 
 /** Prints the value of each expression that arrives on the standard input. */
 const EVALUATOR = `for await (const line of (await import('node:readline')).createInterface(process.stdin)) {
@@ -29,7 +27,7 @@ interface Program {
 
 /** Returns a function that starts programs in one directory, with free ports instead of the manual's. */
 async function starterOf(t: TestContext, cwd: string): Promise<(code: string) => Program> {
-  const ports = await freePorts(6);
+  const ports = await freePorts(7);
   const programs: Program[] = [];
   t.after(async () => {
     await Promise.all(programs.map((program) => program.kill()));
@@ -70,26 +68,19 @@ test('a lone embedded store grows to three members by the steps of the manual, a
   const mistaken = start("const cluster = ['localhost:21001', 'localhost:21002', 'localhost:21003'];");
   assert.match(String(await mistaken.evaluate(withList)), /^(?!.*`name`).*`peer`.*`join`.*growing\.md/);
 
-  const first = start(FIRST);
+  const startMember = (name: string): Program => start(`process.env.MEMBER = '${name}';\n${PROGRAM}`);
+  const first = startMember('default');
   assert.deepEqual(await first.evaluate(READ), KEYS);
-  const others = [start(SECOND), start(THIRD)];
+  const others = ['node2', 'node3'].map(startMember);
   await waitUntil(async () => (await first.evaluate(COUNT_VOTERS)) === 3);
-  for (const member of [first, ...others]) assert.deepEqual(await member.evaluate(READ), KEYS);
+  for (const member of others) assert.deepEqual(await member.evaluate(READ), KEYS);
 
-  const startFinal = (name: string): Program => start(`process.env.MEMBER = '${name}';\n${FINAL}`);
-  const finals: Program[] = [];
-  for (const [at, name] of ['default', 'node2', 'node3'].entries()) {
-    await [first, ...others][at]?.kill();
-    finals.push(startFinal(name));
-    assert.deepEqual(await finals[at]?.evaluate(READ), KEYS);
-  }
-
-  assert.equal(await finals.shift()?.kill('SIGINT'), 0);
-  for (const member of finals) {
+  assert.equal(await first.kill('SIGINT'), 0);
+  for (const member of others) {
     await member.evaluate("store.kv.put('after', 'written')");
     assert.deepEqual(await member.evaluate(READ), KEYS);
   }
 
   rmSync(path.join(cwd, 'data'), { recursive: true });
-  assert.deepEqual(await startFinal('default').evaluate(READ), KEYS);
+  assert.deepEqual(await startMember('default').evaluate(READ), KEYS);
 });

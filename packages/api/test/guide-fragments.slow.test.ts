@@ -37,7 +37,7 @@ const CONTEXT = `
   type Work = (...given: unknown[]) => Promise<void>;
   declare const upload: Work, runStep: Work, renderPdf: Work, sendReport: Work, send: Work, handle: Work;
   declare const loadInvoice: Work, charge: Work, placeOrder: Work, db: { query: Work };
-  interface ImportMeta { env: { DEV: boolean } }
+  declare const encrypt: (text: string) => string, decrypt: typeof encrypt;
   declare module 'bullmq' {
     export const Queue: new (name: string, options: object) => { add: Work };
     export class Worker {
@@ -57,7 +57,6 @@ test('every fragment of TypeScript in the guide compiles', (t) => {
     }
   }
   write('context.d.ts', CONTEXT);
-  write('store.server.ts', "export const getStore = keepStore('shop', () => open({ dir: '' }));\n");
   const compilerOptions = { noImplicitAny: true, module: 'preserve', lib: ['esnext'] };
   write(
     'tsconfig.json',

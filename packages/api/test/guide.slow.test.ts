@@ -28,7 +28,7 @@ const filesIn = (folder: string): string[] =>
 
 const PAGES = [
   'README.md',
-  ...['README', 'start', 'concepts', 'web-page', 'reference/tracing', 'reference/rare-cases'].map(
+  ...['README', 'start', 'concepts', 'web-page', 'reference/tracing', 'operating/growing'].map(
     (page) => `docs/${page}.md`,
   ),
   ...filesIn('docs/guide'),
@@ -36,11 +36,12 @@ const PAGES = [
 /** A block of JavaScript on a page, with the link to its file if there is one. */
 const BLOCK = /(\[(examples\/[\w/.-]+\.m?[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
-/** Programs that run until they are stopped. The slow tests example, chat and deployments run them. */
+/** Programs that run until they are stopped. The slow tests example, chat, growing and deployments run them. */
 const ENDLESS = [
   'examples/failover.mjs',
   'examples/together.mjs',
   'examples/embedding/containers.mjs',
+  'examples/embedding/grow.mjs',
   'examples/chat/server.mjs',
   'examples/chat/worker.mjs',
 ];
@@ -161,7 +162,7 @@ function connected(program: string, endpoint: string): string {
   return program
     .replace(OPENING, "const store = await connect('localhost:2379');")
     .replace(/\bopen\b(.*) from 'quorate';/, "connect$1 from 'quorate/client';")
-    .replace('localhost:2379', endpoint);
+    .replace(/localhost:(?:2379|8888)/, endpoint);
 }
 
 /** Runs the programs, and compares their output with their comments. The process must end by itself. */

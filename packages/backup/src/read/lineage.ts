@@ -189,7 +189,7 @@ function missedParentWritesWarning(catalog: Catalog, record: TimelineRecord | un
   const last = Math.max(parent.lastIndex, branch?.lastIndex ?? 0, parent.notes.ends.at(-1)?.index ?? 0);
   if (last <= seen) return undefined;
   const entries = `entries ${seen + 1} to ${last} of timeline ${parent.id}`;
-  return `timeline ${record?.id} lacks ${entries}, which the old cluster wrote after the restore: see docs/reference/rare-cases-of-servers.md#move-a-cluster`;
+  return `timeline ${record?.id} lacks ${entries}, which the old cluster wrote after the restore: see docs/operating/restoring.md#move-a-cluster`;
 }
 
 /**

@@ -20,6 +20,9 @@
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  *
  * The addresses in --join-also count for rules 2 and 3 only, so they need not respond.
+ *
+ * A cluster may serve behind an address that times out, does not resolve, fails the TLS handshake, or responds with
+ * 401, 403 or 429. So such an address holds up even a member with --bootstrap that has its majority.
  */
 import type { PeerView } from '../members/peer-view.js';
 import { type BootstrapVerdict, decideBootstrap, type StaticBootstrapPlan } from './static-bootstrap.js';

@@ -10,6 +10,7 @@ import type { MemberStatus } from '@quorate/member';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
 import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
+import { DEPLOY } from '../deploy/tools.js';
 import { mayDestroy } from '../pasted/blocks.js';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;
@@ -84,6 +85,7 @@ export class ExampleCluster {
   static async empty(t: TestContext, program: readonly string[] = shortLived('quorate')): Promise<ExampleCluster> {
     const cluster = new ExampleCluster(await freePorts(8), program);
     t.after(() => cluster.#stop());
+    await cluster.run(readFileSync(path.join(DEPLOY, 'example-cluster.sh'), 'utf8'));
     return cluster;
   }
 

@@ -90,6 +90,7 @@ test('the scripts pass shellcheck', async (t) => {
     ...names.filter((name) => name.endsWith('.sh')).map((name) => `${guest}/${name}`),
     '.ci/run',
     '.github/build-image.sh',
+    'deploy/example-cluster.sh',
     'tools/install-test-tools.sh',
   ];
   await toolFor(t, 'shellcheck')?.run(...scripts.map((file) => path.join(ROOT, file)));

@@ -57,8 +57,8 @@ export COMPOSE_FILE=deploy/compose/compose.yaml
 compose exec -T node1 quorate snapshot save - > backup.db
 chmod 644 backup.db
 prints OK etcdctl --endpoints localhost:2379 put e f
-manual 'Restore into the volumes of Compose' 1 ../reference/rare-cases-of-servers
-manual 'Restore into the volumes of Compose' 2 ../reference/rare-cases-of-servers
+manual 'With Compose' 1 restoring
+manual 'With Compose' 2 restoring
 eventually all_healthy
 prints '^b.d$' etcdctl --endpoints localhost:2381 get --print-value-only a z
 

@@ -16,8 +16,8 @@ const expected = { members: 1, keys: new Map<string, string>(), users: [] as str
 
 /** The pages that the year has followed. Each remembers which of its commands have run. */
 const pages = new Map<string, Page>();
-/** Commands for systemd and Kubernetes, which are left to the tests in guest/, deploy/, kubeadm/ and pasted/. */
-const OTHER_SYSTEMS = /# systemd|SURVIVOR=|kubectl|kubernetes|\/registry\/|helm|\/(?:etc|var\/lib)\/quorate/;
+/** Commands for systemd, Compose and Kubernetes. The tests in guest/, deploy/, kubeadm/ and pasted/ run those. */
+const OTHER_SYSTEMS = /# systemd|SURVIVOR=|docker|kubectl|kubernetes|\/registry\/|helm|\/(?:etc|var\/lib)\/quorate/;
 
 function pageOf(name: string): Page {
   const page = pages.get(name) ?? new Page(name);
@@ -118,8 +118,7 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
 }
 
 async function secondCluster(cluster: ExampleCluster, page: Page): Promise<void> {
-  await cluster.run(`kill $(cat node3.pid); wait $(cat node3.pid)
-    quorate serve --env-file node3.env --force-new-cluster 2>> node3.log & echo $! > node3.pid`);
+  await cluster.run('example restart node3 --force-new-cluster');
   await cluster.until('node3 has stopped serving', async () => {
     const { out, err } = await cluster.ask(2, 'status');
     return (out + err).includes('refuses clients because of a second cluster');
@@ -131,13 +130,7 @@ async function secondCluster(cluster: ExampleCluster, page: Page): Promise<void>
   assert.match(await cluster.run(page.commands('Keep one cluster', 2), { mayFail: true }), /already exists/);
 }
 
-const wordsOf = (commands: string): string[] => commands.trim().split(/[\s\\]+/);
-
 async function backupOn(cluster: ExampleCluster, page: Page): Promise<void> {
-  // The page repeats the example cluster's settings, so that a reader needs no other page.
-  const settings = pageOf('deploying').commands('The example cluster', 1);
-  assert.deepEqual(wordsOf(page.commands('Turn it on')), wordsOf(settings));
-
   for (const step of [1, 2]) await cluster.paste(page.commands('Turn it on', step));
   const limits = 'QUORATE_QUOTA=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
   await cluster.run(`for n in 1 2 3; do printf '%s\\n' ${limits} >> node$n.env; done`);
@@ -190,23 +183,21 @@ async function deletedPrefix(cluster: ExampleCluster, page: Page): Promise<void>
 async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void> {
   await cluster.run('quorate snapshot save backup.db');
   const moment = await quietMoment();
-  const step = (at: number): string => page.commands('Take keys out of a backup', at).replace('11:19', moment);
+  const restore = page.commands('From the continuous backup').replace('11:19', moment);
 
   // The shell has no terminal, and `--yes` overwrites no key from the file of another cluster.
   for (const [source, damage, flags] of [
-    ['backup.db', 'quorate put config/limit damage', '--yes'],
-    ['earlier', 'quorate del config/limit', '--yes --only-missing'],
+    ['backup.db', 'quorate put config/limit damage', ''],
+    ['earlier', 'quorate del config/limit', '--only-missing'],
   ] as const) {
     await cluster.run(`quorate del config/colour; ${damage}`);
     await cluster.untilWhole();
-    if (source === 'earlier') assert.match(await cluster.paste(step(1)), /^restored into earlier/m);
-    assert.match(await cluster.paste(`${step(2).replace('backup.db', source).trim()} ${flags}`), /^put back 2 keys/m);
-    assert.match(await cluster.paste(step(3).replace('backup.db', source)), /nothing to undo/);
+    if (source === 'earlier') assert.match(await cluster.paste(restore), /^restored into earlier/m);
+    const undo = page.commands('From a file').replace('backup.db --only-missing', `${source} ${flags}`).trim();
+    assert.match(await cluster.paste(`${undo} --yes`), /^put back 2 keys/m);
+    assert.match(await cluster.paste(`${undo} --dry-run`), /nothing to undo/);
     await isAsExpected(cluster);
   }
-
-  await cluster.run('quorate del config/limit');
-  assert.match(await cluster.paste(`${pageOf('history').commands('From a file').trim()} --yes`), /^put back 1 key/m);
 }
 
 async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
@@ -288,7 +279,7 @@ async function restoredMajority(cluster: ExampleCluster, page: Page): Promise<vo
 
 async function savedSurvivor(cluster: ExampleCluster, page: Page): Promise<void> {
   await loseMajority(cluster, page, 'saved');
-  await cluster.paste(new Page('../reference/rare-cases-of-servers').commands('Save and restore'));
+  await cluster.paste(page.commands('Save and restore'));
   await stopAndMoveAside(cluster);
   const restoring = pageOf('restoring');
   await cluster.paste(renamed(restoring.commands('Restore a backup file')).replace('backup.db', 'survivor.db'));
@@ -348,7 +339,7 @@ const YEAR = [
   ['a data disk is full', 'emergencies/full-quota', fullDisk],
   ['a copy is made for staging', 'restoring', stagingCopy],
   ['a deletion is undone', 'history', deletedPrefix],
-  ['keys are taken out of a backup', 'restoring', keysFromBackup],
+  ['keys are taken out of a backup', 'history', keysFromBackup],
   ['an earlier point in time is restored', 'restoring', earlierMoment],
   ['the majority is lost, and a member is forced to continue alone', 'emergencies/lost-majority', forcedMember],
   ['the majority is lost, and the backup is restored', 'emergencies/lost-majority', restoredMajority],

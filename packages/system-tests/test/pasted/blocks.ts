@@ -20,6 +20,7 @@ const COMMAND = `(?:\\(set -C; )?(?:${PROGRAMS}) \\S+ `;
 const MAY_DESTROY = [
   new RegExp(`(?:^|[;&|({]|\\b(?:do|then|else|sudo|xargs))\\s*(?:${FILE_PROGRAMS}) `, 'm'),
   /(?<![>&=-])>(?![>&]|\s*\/dev\/null)/,
+  /\bexample (?:create|start|stop|restart) /,
   /\bsed\b.* (?:-\w*i|--in-place)|\btar -?\w*[xc]\w*f|\bfind .*-delete|\b(?:curl|openssl) .* -(?:o|O|out) /,
   /\b(?:kubectl|helm|docker)\b.* (?:delete|replace|rollback|uninstall|rm|prune|down)\b/,
   /(?:quorate|etcdctl|etcdutl|\$TOOL) (?:\S+ )?(?:del|delete|remove|import|undo|compact|save|convert|restore|prune)\b/,

@@ -8,6 +8,7 @@ import type { Block } from './blocks.js';
 
 export const WORLDS = ['new', 'lost', 'stopped', 'running', 'survivor', 'moving', 'moved', 'moved_back'] as const;
 const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'pasted');
+const EXAMPLE_COMMAND = readFileSync(path.join(DEPLOY, 'example-cluster.sh'), 'utf8');
 const BASH = execFileSync('sh', ['-c', 'command -v bash || true'], { encoding: 'utf8' }).trim();
 /** The start of an absolute path. shell.sh refuses those that this pattern misses. */
 const ABSOLUTE = /(?<=^|[\s"'=])\/(?=(?:etc|var|mnt|usr|opt|srv|root|home|tmp|run)\b)|(?<=> ?"?)\/(?!dev\/null)/g;
@@ -81,7 +82,7 @@ export class Machine {
 
   /** Pastes a block. The command line `failing` fails each time, without any effect. */
   paste({ commands, functions }: Omit<Block, 'place'>, failing = ''): Outcome {
-    const local = `${functions}\n${commands}`
+    const local = `${EXAMPLE_COMMAND}\n${functions}\n${commands}`
       .replace(ABSOLUTE, `${this.root}/`)
       .replace(/(?<= (?:-e|--endpoints?) )(?:"\$\(hostname\):\d+"|[\w.$]+:(?:\$\(\(.*?\)\)|\S*\w))/g, this.#endpoint)
       .replace(/(?<=_ENDPOINTS=)\S+/g, this.#endpoint)

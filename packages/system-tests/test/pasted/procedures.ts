@@ -116,7 +116,7 @@ export const PROCEDURES: ReadonlyMap<string, Procedure> = new Map<string, Proced
     {
       world: 'survivor',
       blocks: [
-        ...steps('../reference/rare-cases-of-servers', 'Force a pod whose image has no tar', [0]),
+        ...steps('restoring', 'Force a pod whose image has no tar', [0]),
         ...steps('restoring', 'Force the survivor', [4, 5]),
       ],
       safeguards: [/persistentVolumeClaimName/, /readyToUse/, /availableReplicas/, /get pvc\//],

@@ -1,0 +1,47 @@
+# shellcheck shell=bash
+# Defines the command `example`, which creates, starts and stops the members of the manual's example cluster
+# (docs/operating/deploying.md#the-example-cluster). Load this file with `.`, so that the members are jobs of your shell.
+#
+#     example create NAME...               writes the settings of node1, node2 or node3, unless the member has some
+#     example start NAME... [FLAG...]      starts each member that does not run yet, with the flags of `quorate serve`
+#     example stop NAME...                 stops the members, and fails if one still runs after five minutes
+#     example restart NAME... [FLAG...]    stops the members, and starts them again
+#     example runs NAME                    succeeds if the member runs
+#
+# A member has its settings in NAME.env, its log in NAME.log, and its process id in NAME.pid, all in the current directory.
+example() {
+  local action=$1 name n second names=()
+  shift
+  while [[ $# -gt 0 && $1 != -* ]]; do names+=("$1") && shift; done
+
+  case $action in
+    create)
+      for name in "${names[@]}"; do
+        [[ $name = node[123] ]] || { echo "the example cluster has no member $name" >&2 && return 2; }
+        n=${name#node}
+        [ -e "$name.env" ] || printf '%s\n' "QUORATE_NAME=$name" "QUORATE_DATA_DIR=$name" \
+          "QUORATE_LISTEN=localhost:$((8887 + n))" "QUORATE_PEER_LISTEN=localhost:$((21000 + n))" \
+          QUORATE_BOOTSTRAP_EXPECT=3 QUORATE_JOIN=localhost:8888,localhost:8889,localhost:8890 > "$name.env" || return
+      done
+      ;;
+    runs) [ -e "${names[*]}.pid" ] && kill -0 "$(cat "${names[*]}.pid")" 2> /dev/null ;;
+    start)
+      # A second start would fail, but only after it has replaced the id of the member that runs.
+      for name in "${names[@]}"; do
+        example runs "$name" || { quorate serve --env-file "$name.env" "$@" 2>> "$name.log" & echo $! > "$name.pid"; }
+      done
+      ;;
+    stop)
+      for name in "${names[@]}"; do
+        if example runs "$name"; then kill "$(cat "$name.pid")" || return; fi
+      done
+      for name in "${names[@]}"; do
+        for second in {1..300}; do example runs "$name" || continue 2; sleep 1; done
+        echo "$name still runs after $second s" >&2
+        return 1
+      done
+      ;;
+    restart) example stop "${names[@]}" && example start "${names[@]}" "$@" ;;
+    *) echo 'usage: example create|start|stop|restart|runs NAME...' >&2 && return 2 ;;
+  esac
+}
