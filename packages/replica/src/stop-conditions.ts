@@ -154,7 +154,7 @@ function unknownPeerFailure(
         "which is running alone. This member's original data directory was lost after other members were added, " +
         'and those members do not have the writes that this member has accepted since then. ' +
         'Move this data directory aside, then use ' +
-        `another member to remove member ${memberIdText(self)} and add it again (docs/operating/moving-from-etcd.md)`,
+        `another member to remove member ${memberIdText(self)} and add it again (docs/reference/quorate-etcd.md)`,
     );
   }
   return undefined;

@@ -1,6 +1,6 @@
 /**
- * Follows the cluster's part of docs/start.md, and compares the output with the page. guide.slow.test.ts checks the
- * page's programs.
+ * Tests the command `example` in the manual's blocks: the cluster's part of docs/start.md, whose output must be that of
+ * the page, and a restore. guide.slow.test.ts checks the programs of Getting started.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -14,6 +14,18 @@ function rolesIn(status: string): readonly string[] {
   const roles = [...status.matchAll(/^ *\w+ +node\d +\S+ +(\w+)/gm)].map(([, role = '']) => role);
   return [/ID .*LAG/.exec(status)?.[0].replaceAll(/ +/g, ' ') ?? '', ...roles.toSorted()];
 }
+
+test('the restore moves no directory of a member that `example` has not started', WITH_SHELL, async (t) => {
+  const page = new Page('restoring');
+  const cluster = await ExampleCluster.empty(t);
+  await cluster.run('mkdir node1');
+  assert.match(await cluster.run(page.commands('Before any restore', 1), { mayFail: true }), /node1 may still run/);
+  for (const shell of ['', 'unset -f example']) {
+    const output = await cluster.run(`${shell}\n${page.commands('Before any restore', 2)}`, { mayFail: true });
+    assert.match(output, /node1 may still run/);
+    await cluster.run('test -d node1');
+  }
+});
 
 test('Getting started kills the leader, and brings it back', WITH_SHELL, async (t) => {
   const page = new Page('../start');

@@ -67,7 +67,7 @@ export function adviceIn(source: string): readonly string[] {
 export function findBlocks(root: string): readonly Block[] {
   const pages = filesIn(root, 'docs').filter((file) => file.endsWith('.md') && !file.startsWith('docs/internals/'));
 
-  return ['README.md', ...pages, ...filesIn(root, 'deploy')]
+  return ['README.md', 'CHANGELOG.md', ...pages, ...filesIn(root, 'deploy')]
     .flatMap((file) => blocksIn(file, readFileSync(path.join(root, file), 'utf8')))
     .filter(({ commands }) => mayDestroy(commands));
 }

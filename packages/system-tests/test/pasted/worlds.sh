@@ -64,6 +64,7 @@ lost() {
 stopped() {
   lost
   add_members
+  for n in 1 2 3; do echo "1$NOW$n" > node$n.pid; done
   data data/wal/1.log
   mkdir {node1,"$ROOT/var/lib/quorate/member"}/former-data
   data "$ROOT"/etc/quorate/{quorate,live}.env "$ROOT/etc/systemd/system/quorate.service.d/backup.conf" backup.key
@@ -76,6 +77,7 @@ running() { stopped && start_members; }
 # Only node3, or one pod, has its data, and it knows no leader.
 survivor() {
   running
+  cp node3.env node4.env
   touch "$STATE/no-quorum"
 }
 
