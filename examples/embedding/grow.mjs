@@ -33,3 +33,6 @@ createServer((request, response) => {
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => void store.close().then(() => process.exit()));
 }
+
+await store.ready();
+console.error(`${own.name} is ready`);

@@ -48,7 +48,7 @@ Options:
   --json          print one JSON line per run and a summary line; timelines of failing runs go to standard error
   --check-history FILE
                   check that the history in FILE is linearizable, instead of simulating
-                  (JSON Lines; see docs/internals/simulation.md for the format)
+                  (JSON Lines; the repository's page on simulation has the format)
   -h, --help      print this help
 
 Examples:
