@@ -12,7 +12,7 @@
 example_runs() { [ -e "$1.pid" ] && kill -0 "$(cat "$1.pid")" 2> /dev/null; }
 
 example() {
-  local action=$1 name n second names=()
+  local action=$1 name n second failed=0 names=()
   shift
   while [[ $# -gt 0 && $1 != -* ]]; do names+=("$1") && shift; done
   [[ ${#names[@]} -gt 0 ]] || action=help
@@ -39,11 +39,12 @@ example() {
       for name in "${names[@]}"; do if example_runs "$name"; then kill "$(cat "$name.pid")"; fi; done
       for name in "${names[@]}"; do
         # Somebody else may have started such a member, and the caller may move its directory next.
-        [ -e "$name.pid" ] || { echo "there is no $name.pid, so $name may still run" >&2 && return 1; }
+        [ -e "$name.pid" ] || { echo "there is no $name.pid, so $name may still run" >&2; failed=1; continue; }
         for second in {1..300}; do example_runs "$name" || continue 2; sleep 1; done
         echo "$name still runs after $second s" >&2
-        return 1
+        failed=1
       done
+      return $failed
       ;;
     restart) example stop "${names[@]}" && example start "${names[@]}" "$@" ;;
     stopped) [ -e "${names[*]}.pid" ] && ! example_runs "${names[*]}" ;;
