@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isForUsers, withoutDeadLinks } from './links.js';
+import { withoutDeadLinks } from './links.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const OUTPUT = path.resolve(process.argv[2] ?? ROOT);
@@ -41,9 +41,8 @@ function repository(): { readonly type: 'git'; readonly url: string } | undefine
 }
 
 /** An example that has run leaves a data directory, whose socket Node.js 20 refuses to copy. */
-function isCopied(source: string): boolean {
-  const file = path.relative(ROOT, source).replaceAll(path.sep, '/');
-  return isForUsers(file) && !/^examples\/(?:.*\/)?data/.test(file);
+function isNotData(source: string): boolean {
+  return !path.basename(source).startsWith('data');
 }
 
 /** The manual also links to sources, which the package lacks. Those links become text that names the file. */
@@ -66,10 +65,9 @@ try {
   for (const file of ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md']) {
     copyFileSync(path.join(ROOT, file), path.join(folder, file));
   }
-  // package.json then selects among these files, so that a user's own stay out.
-  for (const name of ['docs', 'examples', 'deploy']) {
-    cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true, filter: isCopied });
-  }
+  // package.json selects among these files, so that the internals, the Dockerfile and a user's own files stay out.
+  for (const name of ['docs', 'deploy']) cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true });
+  cpSync(path.join(ROOT, 'examples'), path.join(folder, 'examples'), { recursive: true, filter: isNotData });
   unlinkRepositoryFiles(folder);
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
 

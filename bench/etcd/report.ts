@@ -88,13 +88,17 @@ function ceilingTable(results: Results): string {
   );
 }
 
+function figuresOf(losses: readonly Loss[], client: string, figure: 'longestMs' | 'failed'): number[] {
+  return losses.filter((loss) => loss.client === client).map((loss) => loss[figure]);
+}
+
 /**
  * Returns a figure of one client, at etcd and at Quorate. A cell is empty if the client does not run against that
  * system.
  */
 function lossCells(pair: Pair<readonly Loss[]> | undefined, client: string, figure: 'longestMs' | 'failed'): string[] {
   return both(pair, (losses) => {
-    const values = losses.filter((loss) => loss.client === client).map((loss) => loss[figure]);
+    const values = figuresOf(losses, client, figure);
     return values.length === 0 ? '' : medianAndRange(values);
   });
 }
@@ -119,10 +123,6 @@ function quotient(pair: readonly number[]): string[] {
   return [shown(quorate / etcd, quorate < etcd ? 2 : 1)];
 }
 
-function medianWait(losses: readonly Loss[]): number {
-  return median(losses.filter(({ client }) => client === SUMMARY_CLIENT).map(({ longestMs }) => longestMs));
-}
-
 /** The README's table of ratios. It shows where Quorate is behind, too. */
 function summary({ throughput, failover, lone }: Results): string {
   const rate = ({ name }: Row): string[] => {
@@ -131,7 +131,8 @@ function summary({ throughput, failover, lone }: Results): string {
   };
   const wait = (fault: Fault): string[] => {
     const pair = failover[fault];
-    return quotient(pair === undefined ? [] : SYSTEMS.map((name) => medianWait(pair[name])));
+    if (pair === undefined) return [];
+    return quotient(SYSTEMS.map((name) => median(figuresOf(pair[name], SUMMARY_CLIENT, 'longestMs'))));
   };
   const idle = (figure: 'putMs' | 'residentMB'): string[] =>
     quotient(SYSTEMS.flatMap((system) => lone?.find(({ name }) => name.toLowerCase() === system)?.[figure] ?? []));
