@@ -73,10 +73,17 @@ test('a lone embedded store grows to three members by the steps of the manual, a
   assert.deepEqual(await first.evaluate(READ), KEYS);
   const others = ['node2', 'node3'].map(startMember);
   await waitUntil(async () => (await first.evaluate(COUNT_VOTERS)) === 3);
-  for (const member of others) assert.deepEqual(await member.evaluate(READ), KEYS);
+  for (const member of [first, ...others]) assert.deepEqual(await member.evaluate(READ), KEYS);
 
-  assert.equal(await first.kill('SIGINT'), 0);
-  for (const member of others) {
+  const restarted: Program[] = [];
+  for (const [at, name] of ['default', 'node2', 'node3'].entries()) {
+    await [first, ...others][at]?.kill();
+    restarted.push(startMember(name));
+    assert.deepEqual(await restarted[at]?.evaluate(READ), KEYS);
+  }
+
+  assert.equal(await restarted.shift()?.kill('SIGINT'), 0);
+  for (const member of restarted) {
     await member.evaluate("store.kv.put('after', 'written')");
     assert.deepEqual(await member.evaluate(READ), KEYS);
   }

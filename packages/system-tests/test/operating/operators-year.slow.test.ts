@@ -198,6 +198,9 @@ async function keysFromBackup(cluster: ExampleCluster, page: Page): Promise<void
     assert.match(await cluster.paste(`${undo} --dry-run`), /nothing to undo/);
     await isAsExpected(cluster);
   }
+
+  await cluster.run('quorate del config/limit');
+  assert.match(await cluster.paste(`${page.commands('From a file').trim()} --yes`), /^put back 1 key/m);
 }
 
 async function fullQuota(cluster: ExampleCluster, page: Page): Promise<void> {
