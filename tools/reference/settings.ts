@@ -14,7 +14,7 @@ const SETTINGS = Object.values(settings) as readonly Setting<unknown>[];
 const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Member and cluster', /^$/],
   ['Storage', /DATA_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
-  ['Backup', /_BACKUP_|_RESTORE$/],
+  ['Backup', /_BACKUP_|_BUCKET|_RESTORE$/],
   ['HTTP', /_HTTP_|^ROUTER_|^SERVICE_(KEY|VAL|MAX)_/],
   ['Web page', /^QUORATE_UI/],
   ['TLS', /^QUORATE_TLS_/],

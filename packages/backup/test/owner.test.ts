@@ -44,7 +44,7 @@ async function started() {
   const owner = new BackupOwner(
     withQuietRetries({ archive, clock: { nowMs: () => nowMs }, wallClock, loop: { timer } }),
     IDS,
-    () => true,
+    { usesBackup: () => true },
   );
   void owner.look();
   await pass(1_000);

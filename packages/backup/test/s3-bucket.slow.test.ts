@@ -128,7 +128,7 @@ test('every kind of request is retried after transient errors, including the ver
   const requests: [(bucket: Bucket) => Promise<unknown>, Reply[], unknown][] = [
     [(bucket) => bucket.put('a', Buffer.of(1)), [...faults, reply(200)], undefined],
     [(bucket) => bucket.delete('a'), [...faults, reply(204)], undefined],
-    [(bucket) => bucket.has('a'), [busy, reply(404)], false],
+    [(bucket) => bucket.has('a'), [busy, busy, reply(404)], false],
     [async (bucket) => String(await bucket.get('a', 9)), [...faults, reply(200, 'whole')], 'whole'],
     [namesIn, [cutListing, page(['1'], more('t')), cutListing, page(['1', '2'])], ['1', '2']],
   ];

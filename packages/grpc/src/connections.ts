@@ -32,6 +32,7 @@ const TICK_MS_MIN = 10;
 export class Connections implements ConnectionDependencies {
   readonly limits: ServerLimits;
   readonly accountantOf: GrpcServerOptions['accountantOf'];
+  readonly explainDeadline: GrpcServerOptions['explainDeadline'];
   readonly methods: MethodTable = new MethodTable();
   readonly deadlines: DeadlineWheel;
   readonly pool: OutputPool = new OutputPool();
@@ -58,6 +59,7 @@ export class Connections implements ConnectionDependencies {
   constructor(options: GrpcServerOptions) {
     this.limits = resolveLimits(options);
     this.accountantOf = options.accountantOf;
+    this.explainDeadline = options.explainDeadline;
     const { handshakeMs, keepAliveIntervalMs, keepAliveTimeoutMs, lingerMs, unreadMs } = this.limits;
     const shortest = Math.min(handshakeMs, keepAliveIntervalMs, keepAliveTimeoutMs, lingerMs, unreadMs);
     this.tickMs = Math.min(TICK_MS_MAX, Math.max(TICK_MS_MIN, Math.floor(shortest / 4)));

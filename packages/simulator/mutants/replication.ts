@@ -126,8 +126,8 @@ export const replication: readonly Mutant[] = [
     edits: [
       inReplica(
         'persistence',
-        'while (this.#unpersisted[0]?.durable === true) {',
-        'if (this.#unpersisted[0]?.durable === true) {',
+        'while (this.#unpersisted[0]?.durable === true &&',
+        'if (this.#unpersisted[0]?.durable === true &&',
       ),
     ],
   },

@@ -49,8 +49,11 @@ export interface RetryHooks {
   nowMs(): number;
   /** Returns a function that cancels the timer. */
   after(forMs: number, fire: () => void): () => void;
-  /** Reports that a request has failed or is overdue, and is still being tried. `request` serves only as an id. */
-  onDelay(request: object, problem: string): void;
+  /**
+   * Reports that a request has failed or is overdue, and is still being tried. `request` serves only as an id.
+   * `isRoutine` marks a request's first error from the service, such as a 503, which a healthy one sends now and then.
+   */
+  onDelay(request: object, problem: string, isRoutine?: boolean): void;
   /** Reports the end of any request. */
   ended?(request: object): void;
 }
@@ -81,8 +84,8 @@ export function systemRetryHooks(notify: (problem: string) => void): RetryHooks 
       const timer = setTimeout(fire, forMs);
       return () => clearTimeout(timer);
     },
-    onDelay: (_request, problem) => {
-      if (performance.now() - notifiedAtMs < NOTIFY_INTERVAL_MS) return;
+    onDelay: (_request, problem, isRoutine) => {
+      if (isRoutine || performance.now() - notifiedAtMs < NOTIFY_INTERVAL_MS) return;
       notifiedAtMs = performance.now();
       notify(problem);
     },
@@ -212,7 +215,9 @@ export class RetryingBucket implements Bucket {
           const { retryForMs, firstContactMs } = this.#policy;
           if (hooks.nowMs() - begunMs >= (this.#hasResponded ? retryForMs : firstContactMs)) throw error;
           // A mistyped address soon fails with its own error, so its retries are not reported.
-          if (this.#hasResponded || firstContactMs >= retryForMs) hooks.onDelay(request, error.message);
+          if (this.#hasResponded || firstContactMs >= retryForMs) {
+            hooks.onDelay(request, error.message, failures === 1 && error.isFromService);
+          }
         }
 
         await this.#abortable<void>(signal, (resolve) => [hooks.after(retryDelayMs(failures, this.#policy), resolve)]);

@@ -28,6 +28,8 @@ export interface BackupTarget {
   readonly url: string;
   /** Path of the key file, or `none`. */
   readonly keyFile?: string | undefined;
+  /** The content of a key file, in place of `keyFile`. */
+  readonly key?: string | undefined;
   readonly s3?: S3Settings | undefined;
 }
 
@@ -114,11 +116,13 @@ function directoryOf(url: string): string {
  * Throws an `invalid-setting` unless the settings name a bucket. Amazon's variables in `env` fill in the endpoint and
  * the region.
  */
-export function checkBackupTarget({ url, keyFile, s3 = {} }: BackupTarget, env: Environment = process.env): Location {
+export function checkBackupTarget(target: BackupTarget, env: Environment = process.env): Location {
+  const { url, keyFile, key, s3 = {} } = target;
   if (!/^(?:s3:\/\/|file:\/\/\/)[^\p{Cc}\p{Cs}?#]+$/u.test(url)) {
     throw invalidSetting(`the backup URL must be ${URL_FORMS}, without '?' or '#'`);
   }
   if (url.startsWith('file:')) return { kind: 'directory', url, path: directoryOf(url) };
-  if (keyFile === undefined) throw invalidSetting("an S3 backup requires a key file, or 'none' for no encryption");
+  if ((keyFile ?? key) === undefined)
+    throw invalidSetting("an S3 backup requires a key file, or 'none' for no encryption");
   return s3Location(url, s3, env);
 }

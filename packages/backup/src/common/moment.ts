@@ -6,6 +6,8 @@ export interface Moment {
   readonly revision: number;
   /** Milliseconds since 1970, UTC, on the uploading member's clock. An integer. */
   readonly timeMs: number;
+  /** True if the entry was uploaded before it was applied, so that `revision` is only a lower bound. */
+  readonly isUnapplied?: true;
 }
 
 /** The latest time that a Date can hold. */
@@ -15,11 +17,15 @@ export function describeTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-export function describeMoment({ revision, timeMs }: Moment): string {
-  return `${describeTime(timeMs)} (revision ${revision})`;
+export function describeRevision({ revision, isUnapplied }: Moment): string {
+  return `revision ${revision}${isUnapplied ? ' or later' : ''}`;
+}
+
+export function describeMoment(moment: Moment): string {
+  return `${describeTime(moment.timeMs)} (${describeRevision(moment)})`;
 }
 
 /** Copies the fields of a moment out of a larger record. */
-export function momentOf({ index, revision, timeMs }: Moment): Moment {
-  return { index, revision, timeMs };
+export function momentOf({ index, revision, timeMs, isUnapplied }: Moment): Moment {
+  return { index, revision, timeMs, ...(isUnapplied && { isUnapplied }) };
 }

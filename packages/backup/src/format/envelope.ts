@@ -8,6 +8,8 @@ import { damagedFileError, fileError } from '../common/errors.js';
 import { type BackupKey, KEY_ID_BYTES } from './keys.js';
 
 export const FORMAT_VERSION = 1;
+/** The format of a log file whose last time mark is unapplied. A reader of format 1 would take that mark for damage. */
+export const UNAPPLIED_LOG_FORMAT = 2;
 
 const MAGIC = Buffer.from('QUORBAK\n');
 const FORMAT_OFFSET = 8;
@@ -48,6 +50,7 @@ export interface OpenedFile {
   readonly sha256: string;
   /** Undefined if the file is not encrypted. */
   readonly keyId: string | undefined;
+  readonly format: number;
 }
 
 /**
@@ -70,7 +73,12 @@ function additionalData(header: Buffer, name: string): Buffer {
 }
 
 /** Compresses a file's content, and encrypts it or adds a checksum. */
-export async function seal(options: SealOptions, name: string, content: Uint8Array): Promise<SealedFile> {
+export async function seal(
+  options: SealOptions,
+  name: string,
+  content: Uint8Array,
+  format: number = FORMAT_VERSION,
+): Promise<SealedFile> {
   const { codec, keys } = options;
   const [key] = keys;
   const sha256 = await codec.sha256(content);
@@ -81,7 +89,7 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
   const bytes = Buffer.allocUnsafeSlow(body.length + (key === undefined ? HEADER_BYTES : ENVELOPE_BYTES));
   const header = bytes.subarray(0, HEADER_BYTES).fill(0);
   header.set(MAGIC);
-  header[FORMAT_OFFSET] = FORMAT_VERSION;
+  header[FORMAT_OFFSET] = format;
   header[FLAGS_OFFSET] = (isCompressed ? FLAG_COMPRESSED : 0) | (key === undefined ? 0 : FLAG_ENCRYPTED);
   header.writeUInt32LE(content.length, SIZE_OFFSET);
   header.set(nameDigest(name), NAME_DIGEST_OFFSET);
@@ -105,7 +113,8 @@ function checkedHeader(name: string, bytes: Uint8Array): Buffer {
   if (!MAGIC.equals(header.subarray(0, FORMAT_OFFSET))) {
     throw fileError('foreign', name, 'is not a Quorate backup file');
   }
-  if (header[FORMAT_OFFSET] !== FORMAT_VERSION) throw unsupportedFormatError(name, header.readUInt8(FORMAT_OFFSET));
+  const format = header.readUInt8(FORMAT_OFFSET);
+  if (format !== FORMAT_VERSION && format !== UNAPPLIED_LOG_FORMAT) throw unsupportedFormatError(name, format);
   if (!nameDigest(name).equals(header.subarray(NAME_DIGEST_OFFSET, KEY_ID_OFFSET))) {
     throw fileError('foreign', name, 'was written under a different name, or its header is damaged');
   }
@@ -113,7 +122,7 @@ function checkedHeader(name: string, bytes: Uint8Array): Buffer {
 }
 
 export function unsupportedFormatError(name: string, format: number): Error {
-  const problem = `has format ${format}, but this release reads format ${FORMAT_VERSION}: use a newer release, unless the file is damaged`;
+  const problem = `has format ${format}, which this release cannot read: use a newer release, unless the file is damaged`;
   return fileError('unsupported', name, problem);
 }
 
@@ -169,5 +178,5 @@ export async function unseal(
   if (key === undefined && !checksum(header, name, sha256).equals(salt)) {
     throw damagedFileError(name, 'its checksum does not match');
   }
-  return { content, sha256, keyId: key?.id };
+  return { content, sha256, keyId: key?.id, format: header.readUInt8(FORMAT_OFFSET) };
 }

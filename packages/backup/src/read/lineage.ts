@@ -161,7 +161,9 @@ export function parentEndRecordedByChild(parent: Timeline, { id, record }: Timel
  * a clock was wrong.
  */
 export function requireUnambiguousTime(catalog: Catalog, timeline: Timeline, timeMs: number): void {
-  const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
+  // A store in a bucket acknowledges nothing that it uploads after it was replaced.
+  const rivals = ancestorsOf(catalog, timeline).filter(({ notes }) => !notes.isInBucket);
+  const rival = rivals.find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
   if (rival !== undefined) {
     throw ambiguousTimelineError(`two timelines cover the time ${describeTime(timeMs)}`, [rival, timeline]);
   }

@@ -290,7 +290,7 @@ function* warningsOf(
   }
 
   for (const child of catalog.timelines) {
-    if (timeline.children.includes(child.id) && !hasData(child)) {
+    if (timeline.children.includes(child.id) && !hasData(child) && !child.notes.isInBucket) {
       yield `child timeline ${child.id} has no full backup, so any writes made in that timeline cannot be restored`;
     }
   }

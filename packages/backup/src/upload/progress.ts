@@ -39,6 +39,7 @@ type WarningTopic =
   | 'choice'
   | 'neighbours'
   | 'retention'
+  | 'old-timelines'
   | 'clock';
 
 type StatusTimeField = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';

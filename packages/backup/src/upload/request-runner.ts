@@ -68,7 +68,7 @@ export class RequestRunner {
       {
         nowMs: () => clock.nowMs(),
         after: (forMs, fire) => this.#startTimer(forMs, fire),
-        onDelay: (request, problem) => this.#recordFailure(request, problem),
+        onDelay: (request, problem, isRoutine) => this.#recordFailure(request, problem, isRoutine),
         ended: (request) => void this.#problems.delete(request),
       },
     );
@@ -113,8 +113,8 @@ export class RequestRunner {
     );
   }
 
-  #recordFailure(request: object, problem: string): void {
-    this.#problems.set(request, problem);
+  #recordFailure(request: object, problem: string, isRoutine = false): void {
+    if (!isRoutine) this.#problems.set(request, problem);
     this.#deps.counts.errors += 1;
     this.#deps.changed();
   }

@@ -116,7 +116,7 @@ test('[U4] if the leader dies during the first full backup, its successor takes 
   backed.bucket.intercept = (operation, name, perform) =>
     (name.endsWith('/done') ? failing : working)(operation, name, perform);
   await backed.write(3, 1_500);
-  assert.ok(backed.logs.length > 0 && backed.status().pendingMs > 3_000);
+  assert.ok(backed.logs.length === 0 && backed.status().pendingMs > 3_000);
   backed.leader.kill();
   backed.bucket.intercept = working;
   await backed.until(() => backed.fulls === 1);
@@ -179,10 +179,9 @@ test('a leader that stops before the first full backup reports the backup as inc
     operation === 'put' && name.includes('/full/') ? never : perform();
   await backed.write(3, 1_500);
   backed.leader.kill();
-  const hasContinued = () => backed.cluster.leader !== undefined && backed.status().uploadedIndex > 0;
-  backed.bucket.intercept = async (_operation, _name, perform) => (hasContinued() ? never : perform());
-  await backed.until(hasContinued);
-  assert.equal(backed.status().pendingMs, 0);
+  await backed.until(() => backed.cluster.leader !== undefined);
+  await backed.run(3_000);
+  assert.equal(backed.status().uploadedIndex, 0);
   backed.backupOf().beginStop();
   backed.backupOf().stop();
   assert.equal(backed.eventsOf('backup-incomplete').length, 1);

@@ -7,6 +7,7 @@ import {
   checkRestorable,
   currentTimeline,
   deleteTimeline,
+  describeRevision,
   type Moment,
   parseOnlyCheck,
   planPrune,
@@ -114,7 +115,7 @@ function timelineText(timeline: TimelineSummary, withFullBackups: boolean): stri
 }
 
 function momentText(moment: Moment | undefined): string {
-  return moment === undefined ? 'none' : `${formatLocalTime(moment.timeMs)}, revision ${moment.revision}`;
+  return moment === undefined ? 'none' : `${formatLocalTime(moment.timeMs)}, ${describeRevision(moment)}`;
 }
 
 export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void> {

@@ -48,9 +48,18 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
     ...(keyFile !== undefined && { backupKeyFile: keyFile }),
   };
   const sources = { flags: given, env: io.env, envFile, readFile: new SettingsFiles(envFile).read };
-  const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
+  const { config: read, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
+  // The commands read a store in a bucket as they read a backup. A flag overrides either form of its setting.
+  const config = {
+    ...read,
+    backupUrl: url === undefined ? (read.bucket ?? read.backupUrl) : read.backupUrl,
+    bucket: undefined,
+    bucketKey: keyFile === undefined ? read.bucketKey : undefined,
+  };
   // A reader of a directory exposes nothing without a key. The check's warnings, too, only matter to a writer.
-  const checked = config.backupUrl?.startsWith('file:') ? { ...config, backupKeyFile: 'none' } : config;
+  const checked = config.backupUrl?.startsWith('file:')
+    ? { ...config, backupKeyFile: 'none', bucketKey: undefined }
+    : config;
   if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(checked, errors, []);
   warn(io, warnings);
   if (errors.length > 0) throw new CliFailure(EXIT.usage, errors.join('\nquorate: '));

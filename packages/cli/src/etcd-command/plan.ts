@@ -234,9 +234,8 @@ function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): voi
     return env[name] && kind.parse(env[name]) !== false ? [name] : [];
   });
   for (const name of refused) {
-    reader.errors.push(
-      `${name} is supported only by \`quorate serve\`. To enable authentication in quorate-etcd, add the root user and run \`etcdctl auth enable\``,
-    );
+    const advice = '. To enable authentication in quorate-etcd, add the root user and run `etcdctl auth enable`';
+    reader.errors.push(`${name} is supported only by \`quorate serve\`${name === settings.bucket.name ? '' : advice}`);
   }
 }
 

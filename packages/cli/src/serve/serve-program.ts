@@ -21,6 +21,7 @@ const COMMON_SETTINGS: ReadonlyMap<SettingKey, string> = new Map([
   ['tlsDir', '<directory>'],
   ['trustedNetwork', '[boolean]'],
   ['backupUrl', '<url>'],
+  ['bucket', '<url>'],
   ['logLevel', '<level>'],
 ]);
 

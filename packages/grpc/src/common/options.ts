@@ -89,10 +89,15 @@ export interface GrpcServerOptions {
   readonly onHandlerError?: ((error: unknown) => void) | undefined;
   /** Returns the object that reserves memory for a new connection's calls and buffers. @internal */
   readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;
+  /**
+   * Adds the cause to the message of a missed deadline. Calls then end a little early, so that the message arrives
+   * before the client's own timer fires. @internal
+   */
+  readonly explainDeadline?: ((message: string) => string) | undefined;
 }
 
 export type ServerLimits = Readonly<
-  Record<Exclude<keyof GrpcServerOptions, 'onHandlerError' | 'accountantOf'>, number>
+  Record<Exclude<keyof GrpcServerOptions, 'onHandlerError' | 'accountantOf' | 'explainDeadline'>, number>
 >;
 
 const KIB = 1024;

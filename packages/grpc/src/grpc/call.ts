@@ -43,12 +43,17 @@ export interface CallSender {
   drop(call: ServerCall): void;
 }
 
+/** Milliseconds by which a call whose missed deadline is explained ends early, at most. */
+const EXPLANATION_LEAD_MS = 100;
+
 export interface CallDependencies {
   readonly limits: ServerLimits;
   readonly peer: string;
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
   readonly accountant: Accountant | undefined;
+  /** See GrpcServerOptions. */
+  readonly explainDeadline?: ((message: string) => string) | undefined;
   /**
    * Adds `bytes` to the connection's count of buffered bytes; a negative value releases bytes. Returns false and adds
    * nothing if the count would exceed `heldBytesMax`.
@@ -147,7 +152,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.deps = deps;
     this.id = id;
     this.head = head;
-    this.deadlineMs = nowMs + head.timeoutMs;
+    const leadMs = deps.explainDeadline === undefined ? 0 : Math.min(EXPLANATION_LEAD_MS, head.timeoutMs / 10);
+    this.deadlineMs = nowMs + head.timeoutMs - leadMs;
     this.startedMs = nowMs;
     this.receiveWindow = deps.limits.callWindowBytes;
   }
@@ -352,7 +358,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   expire(): void {
-    this.abort(GrpcStatus.deadlineExceeded, 'context deadline exceeded', 'deadline');
+    const message = 'context deadline exceeded';
+    this.abort(GrpcStatus.deadlineExceeded, this.deps.explainDeadline?.(message) ?? message, 'deadline');
   }
 
   /**

@@ -56,6 +56,7 @@ export interface ConnectionDependencies {
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
   readonly accountantOf?: GrpcServerOptions['accountantOf'];
+  readonly explainDeadline?: GrpcServerOptions['explainDeadline'];
   now(): number;
   /** Schedules flush() for the end of this event-loop iteration. */
   scheduleFlush(connection: Connection): void;
@@ -128,6 +129,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   readonly #socket: Socket;
   readonly #onHttp: HttpHandler | undefined;
   readonly accountant: Accountant | undefined;
+  readonly explainDeadline: GrpcServerOptions['explainDeadline'];
   readonly #bufferReservations: BufferReservations | undefined;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
@@ -176,6 +178,7 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     this.memory = deps.memory;
     this.#socket = socket;
 
+    this.explainDeadline = deps.explainDeadline;
     this.accountant = deps.accountantOf?.(socket);
     this.#bufferReservations = this.accountant && new BufferReservations(this.accountant, this);
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`;

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackupStatus, type OpenOptions, StoreError } from '@quorate/member';
-import { deferredErrorHandler } from '@quorate/member/serving';
+import { deferredErrorHandler, servedExecutor } from '@quorate/member/serving';
 import {
   type HostCallbacks,
   memberSettings,
@@ -110,9 +110,10 @@ export class Host {
   }
 
   /** `timeoutMs` can only lengthen the member's time, and only while no guest waits to take over. */
-  async close(timeoutMs: number = 0): Promise<void> {
+  async close(timeoutMs?: number): Promise<void> {
     await this.#stopServing();
-    await this.#member.close({ timeoutMs: Math.max(CLOSE_MS, this.#hasSuccessor ? 0 : timeoutMs) });
+    const wantedMs = timeoutMs ?? servedExecutor(this.#member.executor).lastUploadMs?.() ?? 0;
+    await this.#member.close({ timeoutMs: Math.max(CLOSE_MS, this.#hasSuccessor ? 0 : wantedMs) });
     await this.ended;
   }
 

@@ -10,6 +10,7 @@ export interface SharedOptions
   extends Omit<
     OpenOptions,
     | 'auth'
+    | 'bucket'
     | 'clientAddress'
     | 'clientUrls'
     | 'cluster'

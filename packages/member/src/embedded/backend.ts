@@ -40,7 +40,7 @@ import {
   withExclusionPrefixes,
 } from '@quorate/state-machine';
 import { SINCE } from '@quorate/state-machine/model/features';
-import { invalid, tagAsDeduplicated } from '@quorate/store/common';
+import { invalid, tagAsDeduplicated, withBucketWait } from '@quorate/store/common';
 import type { PlainPutOptions } from '@quorate/store/internal';
 import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits } from '../member/interface/api.js';
@@ -82,6 +82,10 @@ export interface MemberBackendOptions {
   readonly haltError?: (() => Error | undefined) | undefined;
   /** The absolute path of the member's data directory, if it has one. @internal */
   readonly dir?: string | undefined;
+  /** The URL of the bucket that the store lives in, if it does. @internal */
+  readonly bucketUrl?: string | undefined;
+  /** See Backend. @internal */
+  readonly bucketWait?: Backend['bucketWait'];
 }
 
 export class MemberBackend implements Backend {
@@ -96,6 +100,8 @@ export class MemberBackend implements Backend {
   readonly reads: { total: number };
   /** @internal */
   stopError: Backend['stopError'];
+  /** @internal */
+  readonly bucketWait: Backend['bucketWait'];
   readonly #executor: ServedExecutor;
   readonly #newLeaseId: () => bigint;
   readonly #yielder: EventLoopYielder | undefined;
@@ -112,6 +118,7 @@ export class MemberBackend implements Backend {
     this.name = name;
     this.random = random;
     this.callTimeoutMs = options.callTimeoutMs;
+    this.bucketWait = options.bucketWait;
     this.reads = reads;
     this.#executor = executor;
     this.#checkRead = options.checkRead;
@@ -301,7 +308,19 @@ export class MemberBackend implements Backend {
   }
 
   #withDeadline<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {
-    return bounded(this.clock, call, outcome, work);
+    const done = bounded(this.clock, call, outcome, work);
+    return this.bucketWait === undefined
+      ? done
+      : done.catch((error: unknown) => Promise.reject(this.#explained(error)));
+  }
+
+  /** Names the bucket in the error of a call that has waited for it in vain. */
+  #explained(error: unknown): unknown {
+    if (!(error instanceof StoreError) || (error.code !== 'timeout' && error.code !== 'outcome-unknown')) return error;
+    // The member's own text for an unknown outcome speaks of a lost leader.
+    const text = error.code === 'timeout' ? error.message : 'the write may or may not be applied';
+    const message = withBucketWait(this, text);
+    return message === text ? error : new StoreError(error.code, error.outcome, message);
   }
 
   /** Turns one request to the executor into a promise. */

@@ -24,6 +24,7 @@ import { absolutePath } from '../member/start/open-directory.js';
 import type { SnapshotSummary } from '../member/start/restore.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
+import { type BucketStoreOptions, bucketMemberOptions, hasBucket, openInBucket } from './bucket-store.js';
 import { CallRetrier } from './call-retrier.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { servedKvThrough } from './kv-through.js';
@@ -34,8 +35,8 @@ const filePath = checks.kind<string>(
   (value) => typeof value === 'string' && /^[^\0]*[^\0/]$/.test(value),
 );
 
-/** The data directories of this process's stores that have neither stopped nor begun to close. */
-const openDirectories = new Set<string | undefined>();
+/** The data directories and buckets of this process's stores that have neither stopped nor begun to close. */
+const openPlaces = new Set<string | undefined>();
 
 const saveOptions = checks.record<{ readonly overwrite?: boolean }>({ overwrite: checks.optional(checks.flag) });
 
@@ -53,7 +54,7 @@ export class MemberStore extends Store implements Member {
   declare readonly executor: MemberExecutor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
-  /** True if this store has stopped by itself, and another has its directory open. @internal */
+  /** True if this store has stopped by itself, and another has its directory or bucket open. @internal */
   declare readonly isReopened?: boolean;
   readonly #member: BareMember;
   readonly #options: MemberBackendOptions;
@@ -73,9 +74,10 @@ export class MemberStore extends Store implements Member {
     Object.defineProperty(this, 'executor', { value: member.executor });
     this.stopped = member.stopped;
 
-    if (options.dir !== undefined) {
-      openDirectories.add(options.dir);
-      this.draining.addEventListener('abort', () => openDirectories.delete(options.dir));
+    const place = options.dir ?? options.bucketUrl;
+    if (place !== undefined) {
+      openPlaces.add(place);
+      this.draining.addEventListener('abort', () => openPlaces.delete(place));
     }
 
     member.executor.onStop(() => {
@@ -86,7 +88,7 @@ export class MemberStore extends Store implements Member {
       backend.stopError = () => (cause === undefined ? undefined : callError(stopping, cause));
       backend.end(cause && callError(stopping, cause));
       if (cause !== undefined) {
-        Object.defineProperty(this, 'isReopened', { get: () => openDirectories.has(options.dir) });
+        Object.defineProperty(this, 'isReopened', { get: () => openPlaces.has(place) });
       }
     });
   }
@@ -175,14 +177,14 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
 /**
  * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a
  * single-member cluster, creates a cluster with the members listed in `cluster`, or joins an existing cluster through
- * `join`.
+ * `join`. With `bucket` in place of `dir`, the store lives in that bucket.
  */
-export async function open(options: ClusterOptions): Promise<MemberStore> {
-  const given = memberOptions(options);
-  const { auth, signal, requestTimeoutMs } = memberSettings(given);
+export async function open(options: ClusterOptions | BucketStoreOptions): Promise<MemberStore> {
+  const given = hasBucket(options) ? bucketMemberOptions(options) : memberOptions(options);
+  const { auth, bucket, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
 
-  const member = await openReopeningMember(given);
+  const member = await (bucket === undefined ? openReopeningMember(given) : openInBucket(given));
   try {
     if (auth !== undefined) await abortable(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
   } catch (error) {
@@ -202,6 +204,8 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     callTimeoutMs: requestTimeoutMs,
     repeated,
     haltError: () => executor.haltError,
-    dir: absolutePath(given.dir),
+    ...(bucket === undefined
+      ? { dir: absolutePath(given.dir) }
+      : { bucketUrl: bucket.url, bucketWait: executor.bucketWait }),
   });
 }

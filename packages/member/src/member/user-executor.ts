@@ -86,6 +86,10 @@ export interface ServedExecutor extends MemberExecutor {
   readonly fileLoss?: Error | undefined;
   /** The error of a member that has stopped by itself, and awaits no repair. A user's executor lacks it. @internal */
   readonly haltError?: Error | undefined;
+  /** Set for a store in a bucket. Names the bucket while calls may be waiting for it. @internal */
+  readonly bucketWait?: (() => string | undefined) | undefined;
+  /** Returns the milliseconds that close() should get for a last upload that no disk makes up for. @internal */
+  readonly lastUploadMs?: (() => number) | undefined;
   /**
    * True once the member has stopped because it differs from the majority, if its next start will repair it. @internal
    */

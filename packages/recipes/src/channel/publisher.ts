@@ -8,6 +8,7 @@ import type { CallOptions } from '@quorate/store/arguments/call-options';
 import type { Backend } from '@quorate/store/backend/backend';
 import { runOutsideTransactionScope } from '@quorate/store/backend/transaction-scope';
 import { BasicStore } from '@quorate/store/basic-store';
+import { withBucketWait } from '@quorate/store/common/bounds';
 import { StoreError } from '@quorate/store/common/errors';
 import { type Packet, publishingRequest } from './format.js';
 
@@ -81,7 +82,8 @@ export class Publisher {
 
     const giveUp = (code: 'timeout' | 'cancelled', text: string): void =>
       settle(new StoreError(code, call.isSent ? 'unknown' : 'rejected', text, signal && { cause: signal.reason }));
-    const expire = (): void => giveUp('timeout', `the store did not confirm the message within ${deadlineMs} ms`);
+    const expire = (): void =>
+      giveUp('timeout', withBucketWait(this.#backend, `the store did not confirm the message within ${deadlineMs} ms`));
     if (deadlineMs !== Infinity) call.stopTimer = clock.after(deadlineMs, expire);
     if (signal !== undefined) {
       stopListening = onAbort(signal, () => giveUp('cancelled', 'the caller aborted this call'));

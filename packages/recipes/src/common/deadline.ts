@@ -1,6 +1,7 @@
 /** Deadlines for recipes that would otherwise wait or retry indefinitely. */
 
-import type { BasicStore } from '@quorate/store/basic-store';
+import { BasicStore } from '@quorate/store/basic-store';
+import { withBucketWait } from '@quorate/store/common/bounds';
 import { StoreError } from '@quorate/store/common/errors';
 import type { LinkedSignal } from '@quorate/store/common/signals';
 
@@ -28,7 +29,8 @@ export function startDeadline(
   let timeout: StoreError | undefined;
   const expire = (): void => {
     if (controller.signal.aborted) return;
-    timeout = new StoreError('timeout', 'rejected', `${callName}: no response from the store within ${deadlineMs} ms`);
+    const message = `${callName}: no response from the store within ${deadlineMs} ms`;
+    timeout = new StoreError('timeout', 'rejected', withBucketWait(BasicStore.backendOf(store), message));
     controller.abort(timeout);
   };
 

@@ -9,7 +9,7 @@ import { pluralize } from '@quorate/common/plural';
 import { checks } from '@quorate/store/arguments/store-checks';
 import { op } from '@quorate/store/backend/operations';
 import { BasicStore } from '@quorate/store/basic-store';
-import { type Bounds, bounded, shareDeadline } from '@quorate/store/common/bounds';
+import { type Bounds, bounded, shareDeadline, withBucketWait } from '@quorate/store/common/bounds';
 import { invalid, isTooLarge, StoreError, withDetail } from '@quorate/store/common/errors';
 import { jsonOf } from '@quorate/store/common/json';
 import { formatNameList, textOfId } from '@quorate/store/common/key-texts';
@@ -58,7 +58,7 @@ export async function transact<Result>(
   } catch (cause) {
     if (!isOutOfTime(cause, call.remaining()) || (cause as StoreError).outcome === 'unknown') throw cause;
     const message = `the transaction did not commit within ${deadlineMs} ms, so nothing was written through tx`;
-    throw new StoreError('timeout', 'rejected', message, { cause });
+    throw new StoreError('timeout', 'rejected', withBucketWait(BasicStore.backendOf(store), message), { cause });
   }
 }
 

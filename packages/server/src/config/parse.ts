@@ -6,6 +6,7 @@
 import { isLoopback } from '@quorate/common/loopback';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
+import { bucketErrors } from './bucket-relations.js';
 import { withoutInjected } from './injected-variables.js';
 import { isUnexpanded } from './placeholders.js';
 import { type Problems, type RawValue, valueOf } from './raw-value.js';
@@ -22,7 +23,7 @@ import {
   findValue,
   readEnvFile,
   readFiles,
-  withoutUnusedPeerDefault,
+  withoutUnusedDefaults,
 } from './sources.js';
 import { strayBootstrapErrors, strayDirectoryErrors } from './stray-variables.js';
 import { reportUnknown } from './unknown-variables.js';
@@ -57,7 +58,7 @@ export function parseConfig(all: ConfigSources): ConfigResult {
   const warnings: string[] = [];
   const file = readFiles(sources, { errors, warnings });
   const given = (key: SettingKey): RawValue | undefined => find(settings[key].name, sources.flags[key], sources, file);
-  const applied = withoutUnusedPeerDefault(sources, file);
+  const applied = withoutUnusedDefaults(sources, file);
   const isFileWhole = errors.length === 0;
 
   reportUnknown(sources.env, { errors, warnings });
@@ -94,6 +95,7 @@ export function parseConfig(all: ConfigSources): ConfigResult {
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
   errors.push(
+    ...bucketErrors(derived, (key) => find(settings[key].name, sources.flags[key], applied, file)),
     ...strayBootstrapErrors(derived, given),
     ...strayDirectoryErrors(derived, sources.env, given, sources.memberIn),
   );
@@ -139,7 +141,7 @@ export function parseEtcdSettings(
   const keys = settingKeys.filter((key) => settings[key].etcd === undefined);
   const variables = { path: 'environment', values: new Map(given) };
   const config = valuesOf(keys, { flags: {}, env: {}, readFile }, variables, problems);
-  checkBackupRelations(config, problems.errors, problems.warnings);
+  checkBackupRelations({ ...config, bucket: undefined }, problems.errors, problems.warnings);
 
   // The settings that etcd has a flag for start with their defaults.
   const unset = settingKeys.filter((key) => config[key] === undefined);

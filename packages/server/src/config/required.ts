@@ -27,6 +27,8 @@ export function missingSettings(values: Values): readonly string[] {
   return settingKeys.filter(lacks).flatMap((key) => {
     const { name, flag, required, kind } = settings[key];
     if (required === 'no' || (required !== 'always' && values.debug === true)) return [];
+    // A bucket's URL that failed to parse has its own error.
+    if (required !== 'always' && !lacks('bucket')) return [];
     if (key === 'raftLeader') return lacksBootstrapOrJoin && !isAlone ? NO_BOOTSTRAP_OR_JOIN : [];
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
     return `${name} is required: set it, or pass --${flag}; allowed: ${kind.allowed}`;

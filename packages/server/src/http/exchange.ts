@@ -25,6 +25,7 @@ export interface ExchangeDependencies {
   /** Whether the API needs a request's body in order to respond. */
   readsBody(method: string, path: string): boolean;
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
+  timeoutCause?(): string | undefined;
   onFault(error: unknown): void;
   /**
    * Called once per HTTP request, when the request is over. The status is 0 if the client disconnected before the
@@ -100,7 +101,8 @@ export class NodeExchange implements Exchange {
     // A write that was already passed to the member may still be applied after this timeout, so report its outcome as
     // unknown.
     const unknown = this.request !== undefined && this.isWrite;
-    this.#send(unknown ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT, !this.#incoming.complete);
+    const timeout = unknown ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT;
+    this.#send(responses.withCause(timeout, this.#deps.timeoutCause?.()), !this.#incoming.complete);
   }
 
   #hasBody(): boolean {

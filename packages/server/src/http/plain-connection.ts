@@ -245,7 +245,8 @@ class PlainExchange implements Exchange {
 
   expire(): void {
     // Report an unknown outcome for a write, because the member may still apply it.
-    this.#send(this.isWrite ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT);
+    const timeout = this.isWrite ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT;
+    this.#send(responses.withCause(timeout, this.#deps.timeoutCause?.()));
   }
 
   abandon(): void {

@@ -107,6 +107,12 @@ export const OUTCOME_UNKNOWN: HttpResponse = textError(
   504,
   'outcome unknown: the write may or may not have been applied',
 );
+
+/** Adds the cause to the response of a timeout, if it is known. */
+export function withCause(timeout: HttpResponse, cause: string | undefined): HttpResponse {
+  return cause === undefined ? timeout : textError(timeout.status, `${timeout.body.trimEnd()}: ${cause}`);
+}
+
 export const INTERNAL_ERROR: HttpResponse = textError(500, 'internal error');
 
 /** The response to OPTIONS on any path. Load balancers use this method as a probe. */

@@ -234,6 +234,10 @@ export class HttpServer implements ConnectionsDependencies {
     return this.#handler.readsBody(method, path);
   }
 
+  timeoutCause(): string | undefined {
+    return this.#handler.timeoutCause?.();
+  }
+
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse {
     return this.#handler.handle(request);
   }

@@ -30,6 +30,8 @@ export interface RequestHandler {
   readsBody(method: string, path: string): boolean;
   /** Returns the cluster's client addresses, as host:port pairs or URLs. */
   advertisedAddresses(): readonly string[];
+  /** Returns the reason why requests time out now, if it is known. */
+  timeoutCause?(): string | undefined;
 }
 
 export const TEXT = 'text/plain; charset=utf-8';

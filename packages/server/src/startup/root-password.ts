@@ -10,7 +10,8 @@ import type { Member } from '@quorate/member';
 import { changeRootPassword, isRootPassword } from '@quorate/member/starting';
 
 export interface RootSetting {
-  readonly dir: string;
+  /** Undefined for a store in a bucket, which has no place for the last start's setting. */
+  readonly dir: string | undefined;
   readonly password: string;
   /** True if this start has enabled authentication, with that password. */
   readonly isNew: boolean;
@@ -28,6 +29,10 @@ export async function followRootPassword(
   { dir, password, isNew }: RootSetting,
   beforeChange: () => void,
 ): Promise<'same' | 'changed' | 'differs'> {
+  const compare = async (): Promise<'same' | 'differs'> =>
+    isNew || (await isRootPassword(member, password)) ? 'same' : 'differs';
+  if (dir === undefined) return await compare();
+
   const file = path.join(dir, SETTING_FILE);
   const hasRecord = existsSync(file);
   if (hasRecord) {
@@ -37,6 +42,5 @@ export async function followRootPassword(
   }
   await writeFile(`${file}.tmp`, await hashPassword(password), { mode: 0o600, flush: true });
   await rename(`${file}.tmp`, file);
-  if (hasRecord) return 'changed';
-  return isNew || (await isRootPassword(member, password)) ? 'same' : 'differs';
+  return hasRecord ? 'changed' : await compare();
 }

@@ -241,6 +241,8 @@ export interface Backend extends FastPaths {
   readonly leases: LeaseBackend;
   /** The deadline in milliseconds of a call that has none of its own. Default: none. */
   readonly callTimeoutMs?: number | undefined;
+  /** Set for a store in a bucket. Names the bucket while calls may be waiting for it. @internal */
+  readonly bucketWait?: (() => string | undefined) | undefined;
   /**
    * Returns the store's size, the history's part of that size, and the quota, which is not positive if none is
    * known. @internal

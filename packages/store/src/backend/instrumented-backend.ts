@@ -58,7 +58,7 @@ function tracedSender(closed: AbortSignal): TracedSender {
 }
 
 export function instrumentBackend(backend: Backend): Backend {
-  const { clock, name, closed, leases, callTimeoutMs, dispatch, isMember } = backend;
+  const { clock, name, closed, leases, callTimeoutMs, bucketWait, dispatch, isMember } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   const run = tracedSender(closed);
@@ -84,6 +84,7 @@ export function instrumentBackend(backend: Backend): Backend {
     name,
     closed,
     callTimeoutMs,
+    bucketWait,
     dispatch,
     isMember,
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),

@@ -22,6 +22,15 @@ export function shareDeadline(clock: Clock, { deadlineMs, signal }: Bounds): () 
   });
 }
 
+/** Adds the cause to the message of a timeout, if the backend is waiting for the bucket that its store lives in. */
+export function withBucketWait(
+  backend: { readonly bucketWait?: (() => string | undefined) | undefined },
+  message: string,
+): string {
+  const wait = backend.bucketWait?.();
+  return wait === undefined ? message : `${message}: ${wait}`;
+}
+
 /**
  * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing.
  * It may call `restart` to reset the timeout.

@@ -1,6 +1,6 @@
 /** Errors, clocks and small helpers that this repository's packages share. */
 
-export { bounded, shareDeadline } from './bounds.js';
+export { bounded, shareDeadline, withBucketWait } from './bounds.js';
 export {
   type CallFailure,
   ETCD_ERRORS,

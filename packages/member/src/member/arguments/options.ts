@@ -1,6 +1,6 @@
 /** The options of open(): units, defaults and checks. */
 
-import type { BackupOptions } from '@quorate/backup/options';
+import type { BackupOptions, BucketOptions } from '@quorate/backup/options';
 import {
   HEARTBEATS_PER_ELECTION_MIN,
   PRIORITY_RANGE,
@@ -21,7 +21,7 @@ import { ADDRESS_CHARS_MAX, VERSIONS } from '@quorate/transport/wire';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
-import { backupOptions } from './backup-options.js';
+import { backupOptions, bucketOptions } from './backup-options.js';
 import { memberName, publishedAddress, publishedUrls } from './kinds.js';
 import { LIVE_OPTIONS, type LiveOptions, storeLimitsOf } from './live-options.js';
 import { REPAIR_DEFAULTS, REPAIR_OPTIONS, type RepairTuning } from './repair-options.js';
@@ -205,6 +205,8 @@ export interface OpenOptions extends OptionalTuning {
    * that has had a backup opens only with this option, and `'none'` opens it without uploads.
    */
   readonly backup?: BackupOptions | 'none' | undefined;
+  /** See BucketStoreOptions. `dir` is then a temporary directory. @internal */
+  readonly bucket?: BucketOptions | undefined;
   /**
    * What members do that would bootstrap a new cluster although `backup` holds a backup. By default, open() rejects.
    * `if-empty` restores the latest state, and `required` also waits while there is no backup, so use it after the first
@@ -311,6 +313,8 @@ export interface MemberSettings
     Omit<QuotaOptions, keyof Tuning> {
   /** The options that configure() can change, as they were given, without the defaults that depend on the quota. */
   readonly live: LiveOptions;
+  /** True if the store lives in a bucket. `backup` then names that bucket. */
+  readonly isInBucket: boolean;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
@@ -327,7 +331,9 @@ export function restoresBackup({ restore }: Pick<OpenOptions, 'restore'>): boole
  */
 export function memberSettings(given: OpenOptions): MemberSettings {
   // The check drops the options that are undefined, so they cannot replace a default.
-  const options = { ...DEFAULTS, ...(openOptions(given) as Omit<OpenOptions, keyof Tuning> & Partial<Tuning>) };
+  const checked = openOptions(given) as Omit<OpenOptions, keyof Tuning> & Partial<Tuning>;
+  const { bucket, restore = 'if-empty' } = checked;
+  const options = { ...DEFAULTS, ...checked, ...(bucket && { backup: bucket, restore }) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
 
   const problem =
@@ -342,6 +348,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
     ...options,
     ...storeLimitsOf(options),
     live: { quotaBytes, userLeasesMax, historyBytesMax },
+    isInBucket: bucket !== undefined,
     tickMs,
     heartbeatTicks: Math.round(heartbeatMs / tickMs),
     electionTicks: Math.round(electionMs / tickMs),
@@ -421,6 +428,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   tls: checks.optional(checks.record(TLS_CHECKS)),
   auth: checks.optional(authOptions),
   backup: checks.optional(backupOptions),
+  bucket: checks.optional(bucketOptions),
   restore: checks.optional(checks.oneOf('never', 'if-empty', 'required')),
   clientAddress: checks.optional(publishedAddress),
   clientUrls: checks.optional(publishedUrls),

@@ -43,10 +43,13 @@ export interface ReopeningExecutorOptions {
   readonly faulted: (error: unknown) => void;
 }
 
+/** A member without peers needs no repair, and one that has this executor closes the inner member with its defaults. */
+type LoneMemberOnly = 'bucketWait' | 'lastUploadMs';
+
 /** The `Record` makes the compiler ask for each new method of a member's executor. */
 export class ReopeningExecutor
   extends ForwardingExecutor
-  implements Record<Exclude<keyof ServedExecutor, 'user' | 'awaitsRepair'>, unknown>, ServedExecutor
+  implements Record<Exclude<keyof ServedExecutor, 'user' | 'awaitsRepair' | LoneMemberOnly>, unknown>, ServedExecutor
 {
   readonly header: ExecutorHeader;
   readonly #options: ReopeningExecutorOptions;

@@ -3,10 +3,11 @@
  *
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections.
  * Requests in flight then get up to half of the timeout to finish. Finally the member transfers leadership and stops,
- * responding to any remaining requests.
+ * responding to any remaining requests. Only a last upload that no disk makes up for may take longer.
  */
 import { waitAtMost } from '@quorate/io/node';
 import type { Member } from '@quorate/member';
+import { servedExecutor } from '@quorate/member/serving';
 import { errorFields } from '../../common/error-fields.js';
 import type { Config } from '../../config/settings.js';
 import type { EtcdEndpoint } from '../../etcd/transport/endpoint.js';
@@ -91,7 +92,8 @@ export class Server implements RunningServer {
     const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]);
     await waitAtMost(timeoutMs / 2, drained);
 
-    await this.member.close({ timeoutMs: leftMs() });
+    const lastUploadMs = servedExecutor(this.member.executor).lastUploadMs?.() ?? 0;
+    await this.member.close({ timeoutMs: Math.max(leftMs(), lastUploadMs) });
     const clean = await waitAtMost(leftMs(), drained);
     if (!clean) {
       this.#log.warn({ timeoutMs }, 'SERVER_SHUTDOWN_TIMEOUT is over: closing the remaining connections');
