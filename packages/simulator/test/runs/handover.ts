@@ -8,18 +8,16 @@
  * - `no stall`: however the bucket fails, a running instance waits for it only for the requests of a look.
  * - `liveness`: once the faults have ended, exactly one instance serves.
  */
-import { Archive, BackupClaim, BackupOwner, OWNER_TIMES, type OwnerIo, withQuietRetries } from '@quorate/backup';
-import { noTrace } from '@quorate/io';
+import { BackupClaim, BackupOwner, OWNER_TIMES, type OwnerIo, withQuietRetries } from '@quorate/backup';
 import { nodePlatform } from '@quorate/io/node';
-import { MemoryDisk } from '@quorate/io/virtual';
-import { type BootStep, type BootStepResult, boot, type ReadBackupResult, ReplicatedState } from '@quorate/replica';
+import { type BootStep, type BootStepResult, type ReadBackupResult, ReplicatedState } from '@quorate/replica';
 import { FaultyBucket } from '../../src/backups/bucket.js';
 import { require } from '../../src/checks/violation.js';
 import { failureOf, type RunResult } from '../../src/swarm/run.js';
 import { EventLog } from '../../src/world/event-log.js';
-import { MemberLoop } from '../../src/world/member-loop.js';
 import { SeededRandom, type Stream } from '../../src/world/random.js';
 import { EventQueue } from '../../src/world/schedule.js';
+import { Container } from './container.js';
 
 const STEP_MS = 250;
 const STORM_MS = 180_000;
@@ -127,15 +125,9 @@ class Host {
   }
 }
 
-class Instance {
-  hasEnded = false;
+class Instance extends Container {
   readonly #host: Host;
-  readonly #name: string;
-  readonly #disk: MemoryDisk;
-  readonly #io: OwnerIo;
-  readonly #choices: Stream;
-  /** The callbacks that wait for the end of a freeze. */
-  #frozen: (() => void)[] | undefined;
+  readonly #io: OwnerIo = withQuietRetries(this.io);
   #owner: BackupOwner | undefined;
   #clusterId = 0;
   #counter: number;
@@ -145,27 +137,11 @@ class Instance {
 
   /** With `former`, the instance starts on that one's data directory. */
   constructor(host: Host, name: string, former: Instance | undefined) {
-    const { schedule } = host;
+    super(host, name, 'lasting', former);
     this.#host = host;
-    this.#name = name;
-    const random = host.random.within(name);
-    this.#choices = random.stream('choices');
-    const diskOptions = { schedule: schedule.after, random: random.stream('disk'), latencyMs: () => 1 };
-    this.#disk = former === undefined ? new MemoryDisk(diskOptions) : former.#disk.kill();
     this.#counter = former === undefined ? 0 : former.#counter;
     this.#hasServed = former !== undefined && former.#hasServed;
-
-    const runInProcess = (run: () => void): void => this.#enter(run);
-    const bucket = host.bucket.clientOf({ name, isAlive: () => !this.hasEnded, runInProcess });
-    const randomBytes = (length: number): Uint8Array => Uint8Array.from({ length }, () => this.#choices.integer(256));
-    this.#io = withQuietRetries({
-      archive: new Archive({ bucket, keys: [], randomBytes, isInline: true }),
-      clock: { nowMs: () => schedule.nowMs },
-      wallClock: { dateMs: () => schedule.nowMs, uptimeMs: () => 0 },
-      loop: new MemberLoop(schedule, { runInProcess, wake: runInProcess, drawTurnDelayMs: () => 0 }, 1),
-    });
-    this.#note(former === undefined ? 'starts' : `starts on the directory of ${former.#name}`);
-    this.#open(random).catch((error: unknown) => (host.failure ??= { error }));
+    this.#open().catch((error: unknown) => (host.failure ??= { error }));
   }
 
   get isOpen(): boolean {
@@ -177,29 +153,29 @@ class Instance {
     const host = this.#host;
     const { nowMs } = host.schedule;
     const owner = this.#owner;
-    if (owner === undefined || this.hasEnded || this.#frozen !== undefined) return;
+    if (owner === undefined || this.hasEnded || this.isFrozen) return;
     if (owner.mustLook) {
-      require(nowMs - this.#servedAtMs <= STALL_MS_MAX, 'no stall', () => `${this.#name} waits for the bucket`);
+      require(nowMs - this.#servedAtMs <= STALL_MS_MAX, 'no stall', () => `${this.name} waits for the bucket`);
       return void owner.look();
     }
 
     if (!this.#hasServed) {
       const isWhole = host.hasFaults || (host.cleanEnd ?? this.#counter) === this.#counter;
-      require(isWhole, 'no loss', () => `${this.#name} has ${this.#counter} instead of ${host.cleanEnd}`);
+      require(isWhole, 'no loss', () => `${this.name} has ${this.#counter} instead of ${host.cleanEnd}`);
       host.newest = this.#clusterId;
       host.counts.owners += 1;
     }
     const isOwner = host.hasFaults || host.newest === this.#clusterId;
-    require(isOwner, 'one owner', () => `${this.#name} serves after its successor`);
+    require(isOwner, 'one owner', () => `${this.name} serves after its successor`);
     host.cleanEnd = undefined;
     this.#hasServed = true;
     this.#servedAtMs = nowMs;
     this.#counter += 1;
-    if (this.#choices.chance(0.25)) this.#upload();
+    if (this.choices.chance(0.25)) this.#upload();
   }
 
   stop(): void {
-    this.#enter(() => {
+    this.enter(() => {
       const owner = this.#owner;
       if (owner === undefined) return this.end('stops before it is open');
       this.#owner = undefined;
@@ -210,27 +186,9 @@ class Instance {
     });
   }
 
-  end(how: string): void {
-    this.hasEnded = true;
-    this.#note(how);
-  }
-
-  freeze(forMs: number): void {
-    this.#note(`freezes for ${forMs} ms`);
-    this.#frozen ??= [];
-    this.#host.schedule.after(forMs, () => this.resume());
-  }
-
-  resume(): void {
-    const waiting = this.#frozen ?? [];
-    this.#frozen = undefined;
+  override resume(): void {
     this.#servedAtMs = this.#host.schedule.nowMs;
-    for (const run of waiting) this.#enter(run);
-  }
-
-  #enter(run: () => void): void {
-    if (this.#frozen !== undefined) this.#frozen.push(run);
-    else if (!this.hasEnded) run();
+    super.resume();
   }
 
   #upload(): void {
@@ -238,15 +196,9 @@ class Instance {
     if (this.#host.newest === this.#clusterId) this.#host.backup = backup;
   }
 
-  async #open(random: SeededRandom): Promise<void> {
-    const self = { name: 'a', peerAddress: '', clientAddress: '', segmentBytes: 16_384, forceNewCluster: false };
-    const seams = { disk: this.#disk, platform: nodePlatform, trace: noTrace, random, clock: this.#io.clock };
-    const booting = boot({ ...self, bootstrapMode: { kind: 'found' }, restores: true }, seams);
-    let step = booting.next();
-    while (step.done !== true) step = booting.next(await this.#perform(step.value));
-
-    const { identity } = step.value;
-    const owner = new BackupOwner(this.#io, identity, () => true);
+  async #open(): Promise<void> {
+    const { identity } = await this.boot((step) => this.#perform(step));
+    const owner = new BackupOwner(this.#io, identity, { usesBackup: () => true });
     this.#host.plantBug?.(owner);
     const onReplaced = (): void => {
       this.#host.counts.replaced += 1;
@@ -259,17 +211,15 @@ class Instance {
     this.#clusterId = identity.clusterId;
     this.#servedAtMs = this.#host.schedule.nowMs;
     this.#owner = owner;
-    this.#note(`is open as cluster ${identity.clusterId}, at ${this.#counter}`);
+    this.note(`is open as cluster ${identity.clusterId}, at ${this.#counter}`);
   }
 
   async #perform(step: BootStep): Promise<BootStepResult> {
-    if (step.kind === 'write') await new Promise<void>((resolve) => step.begin(() => this.#enter(resolve)));
-    if (step.kind === 'read-backup') return await this.#read(step.isWhole).catch(() => this.#pause({ kind: 'again' }));
-    if (step.kind === 'consult') return { views: new Map(), problems: '' };
+    if (step.kind === 'read-backup') return await this.#read(step.isWhole).catch(() => this.pause({ kind: 'again' }));
     if (step.kind !== 'take-backup') return undefined;
     if (await this.#take(step).catch(() => false)) return true;
     this.#host.counts.lostRaces += 1;
-    return await this.#pause(false);
+    return await this.pause(false);
   }
 
   /** Imitates the member's reader of the backup (member/src/member/backup/latest-backup.ts). */
@@ -281,9 +231,9 @@ class Instance {
     if (claim === undefined || read === undefined) return { kind: 'again' };
     this.#claim = { claim, read };
     // A large backup takes long enough for a whole run to come and go.
-    await this.#pause(undefined, this.#choices.pick([100, 100, 2_000, 20_000]));
+    await this.pause(undefined, this.choices.pick([100, 100, 2_000, 20_000]));
     const report = { timeline: '', at: '', revision: 0, raisedRevision: 0, keys: 0, advice: '' };
-    const ids = { clusterId: read.clusterId, newClusterId: 1 + this.#choices.integer(2 ** 32) };
+    const ids = { clusterId: read.clusterId, newClusterId: 1 + this.choices.integer(2 ** 32) };
     return { kind: 'rebuilt', state: new ReplicatedState(nodePlatform), ...ids, report };
   }
 
@@ -291,14 +241,6 @@ class Instance {
     const { claim, read } = this.#claim ?? { claim: await BackupClaim.ask(this.#io, {}), read: undefined };
     const isUnchanged = (): Promise<boolean> => Promise.resolve(this.#host.backup === read);
     this.#counter = read?.counter ?? 0;
-    return (await claim?.take(own, { formerId: read?.clusterId, isUnchanged })) === true;
-  }
-
-  #pause<Result>(result: Result, maxMs: number = 1_000): Promise<Result> {
-    return new Promise((resolve) => this.#io.loop.timer(() => resolve(result)).start(this.#choices.between(0, maxMs)));
-  }
-
-  #note(text: string): void {
-    this.#host.log.note('member', this.#name, text);
+    return (await claim?.take(own, { formerIds: read ? [read.clusterId] : [], isUnchanged })) === true;
   }
 }
