@@ -1,22 +1,11 @@
 import { createServer } from 'node:http';
 import { open } from 'quorate';
 
-const {
-  PORT = '3000',
-  HOST,
-  DATA_DIR = '/tmp/my-app',
-  BACKUP_URL = '',
-  BACKUP_KEY_FILE = '',
-} = process.env;
+const { PORT = '3000', HOST, BUCKET_URL = '', BUCKET_KEY = '' } = process.env;
 const stopping = new AbortController();
 
 // No await: open() waits for the old instance, which the host may stop only once this one is healthy.
-const opening = open({
-  dir: DATA_DIR,
-  backup: { url: BACKUP_URL, keyFile: BACKUP_KEY_FILE },
-  restore: 'if-empty',
-  signal: stopping.signal,
-});
+const opening = open({ bucket: { url: BUCKET_URL, key: BUCKET_KEY }, signal: stopping.signal });
 
 async function sell() {
   const store = await opening; // a request waits here during a handover
@@ -45,7 +34,7 @@ void opening
   });
 
 function closeAndExit() {
-  // close() uploads the last writes, and hands the store over.
+  // close() hands the store over, so that the next instance need not wait for this one's silence.
   void opening.then((store) => store.close()).finally(() => process.exit());
 }
 for (const signal of ['SIGINT', 'SIGTERM']) {

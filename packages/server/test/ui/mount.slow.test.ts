@@ -5,8 +5,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { Client, ClientStore } from '@quorate/client';
-import type { MemberStore } from '@quorate/member';
+import { type MemberStore, open } from '@quorate/member';
 import { addUsers, PageClient } from '@quorate/testkit/servers/page-calls';
+import { S3Front } from '@quorate/testkit/servers/s3-front';
 import express from 'express';
 import fastify, { type FastifyRequest } from 'fastify';
 import { expressPage, fastifyPage, type PageOptions } from '../../src/ui/mount.js';
@@ -64,6 +65,20 @@ for (const [name, start] of Object.entries(APPS)) {
     assert.ok(store.executor.header.revision > 1);
   });
 }
+
+test('the mounted page edits a store that lives in a bucket', async (t) => {
+  const front = await S3Front.start(new Map());
+  const s3 = { endpoint: front.endpoint, accessKeyId: 'a', secretAccessKey: 'b' };
+  const options = { bucket: { url: 's3://bucket/app', keyFile: 'none', s3 }, trace: { event: () => {} } };
+  let store = await open(options);
+  t.after(() => store.close().finally(() => front.close()));
+  const mounted = async (): Promise<PageClient> => pageAt(await inExpress()(t, store, { authorize: () => true }));
+
+  await (await mounted()).call('keys/put', { key: 'a', value: 'edited', ifRevision: 0 });
+  await store.close();
+  store = await open(options);
+  assert.equal((await (await mounted()).call('keys/get', { key: 'a' })).found.value.text, 'edited');
+});
 
 test('the web UI refuses even a local browser until it has access control', async (t) => {
   const store = storeFor(t);

@@ -1,6 +1,6 @@
 /**
  * Deploys examples/embedding/containers.mjs twenty times under load, as a host without a lasting disk does: each
- * instance is a real process on an empty directory, and only a real S3 server connects them.
+ * instance is a real process, and only a real S3 server connects them.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { removeFolderOnExit } from '@quorate/testkit/processes/process-member';
 import { SKIP_WITHOUT_S3, startS3Server } from '@quorate/testkit/servers/s3';
+import { S3Front, type S3Request } from '@quorate/testkit/servers/s3-front';
 import { NodeProcess } from '../common/node-process.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
@@ -44,18 +45,28 @@ class Instance {
   readonly process: NodeProcess;
   readonly invoices: Invoice[] = [];
   readonly #origin: string;
+  readonly #front: S3Front;
 
-  private constructor(process: NodeProcess, port: number) {
+  private constructor(process: NodeProcess, port: number, front: S3Front) {
     this.process = process;
+    this.#front = front;
     this.#origin = `http://127.0.0.1:${port}`;
   }
 
   static async start(t: TestContext, program: string, settings: Readonly<Record<string, string>>): Promise<Instance> {
     const [port = 0] = await freePorts(1);
-    const own = { PORT: String(port), HOST: '127.0.0.1', DATA_DIR: mkdtempSync(`${program}-data-`) };
+    const front = await S3Front.start(settings['AWS_ENDPOINT_URL'] ?? '');
+    t.after(() => front.close());
+    const own = {
+      PORT: String(port),
+      HOST: '127.0.0.1',
+      AWS_ENDPOINT_URL: front.endpoint,
+      TMPDIR: path.dirname(program),
+    };
     const instance = new Instance(
       new NodeProcess(t, [program], { env: { ...process.env, ...settings, ...own } }),
       port,
+      front,
     );
     await instance.#until('is healthy', async () => (await instance.#get('/health')) === 'ok');
     for (let client = 0; client < CLIENTS; client += 1) void instance.#load();
@@ -68,7 +79,8 @@ class Instance {
   }
 
   waits(): Promise<unknown> {
-    return this.process.prints(/another store still uses the backup/);
+    const listsOwners = ({ name }: S3Request): boolean => name.endsWith('/owner/runs/');
+    return this.#until('asks for the store', () => this.#front.requests.some(listsOwners));
   }
 
   async stop(): Promise<void> {
@@ -132,7 +144,7 @@ async function deploy(kind: Deployment, old: Instance, start: () => Promise<Inst
   if (kind === 'frozen') {
     assert.deepEqual(await old.requestsAfterWaking(), []);
     assert.equal(await old.process.ended, 1);
-    assert.match(old.process.output, /the store has stopped: this data directory is outdated/);
+    assert.match(old.process.output, /the store has stopped: another instance has taken over/);
   }
 
   const second = started.find((instance) => instance !== first);
@@ -146,7 +158,7 @@ function numbersOf({ invoices }: Instance): number[] {
   return invoices.map(({ number }) => number);
 }
 
-test('twenty deployments hand one store over, and no two instances serve together', {
+test('twenty deployments hand one store over, lose no write, and no two instances serve together', {
   skip: SKIP_WITHOUT_S3,
 }, async (t) => {
   const server = await startS3Server();
@@ -154,10 +166,9 @@ test('twenty deployments hand one store over, and no two instances serve togethe
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-deployments-'));
   removeFolderOnExit(folder);
   const program = install(folder);
-  writeFileSync(path.join(folder, 'key'), randomBytes(32).toString('hex'));
   const settings = {
-    BACKUP_URL: server.url('deployments'),
-    BACKUP_KEY_FILE: path.join(folder, 'key'),
+    BUCKET_URL: server.url('deployments'),
+    BUCKET_KEY: randomBytes(32).toString('hex'),
     AWS_ENDPOINT_URL: server.s3.endpoint,
     AWS_ACCESS_KEY_ID: server.s3.accessKeyId,
     AWS_SECRET_ACCESS_KEY: server.s3.secretAccessKey,
@@ -183,10 +194,7 @@ test('twenty deployments hand one store over, and no two instances serve togethe
     assert.equal(new Set(numbersOf(to)).size, to.invoices.length, what);
 
     const [last, next] = [Math.max(...numbersOf(from)), Math.min(...numbersOf(to))];
-    const isClean = !/killed|frozen/.test(kind);
-    // A crash loses the writes that were not uploaded, but none of those that the old instance had restored.
-    const floor = isClean ? last : Math.min(...numbersOf(from)) - 1;
-    assert.ok(next > floor, `${what}: invoice ${next} follows invoice ${last}`);
+    assert.ok(next > last, `${what}: invoice ${next} follows invoice ${last}`);
     const endedAtMs = Math.max(
       ...from.invoices.map(({ receivedAtMs }) => (receivedAtMs < beganAtMs ? receivedAtMs : 0)),
     );
