@@ -82,6 +82,18 @@ test('update() fails if the schema would transform an already transformed field 
   assert.deepEqual(converted, { ...stored, n: 1 });
 });
 
+test('bytes are refused before their toJSON() makes a number of each', async (t) => {
+  await using store = testStore();
+  const file = Buffer.alloc(10);
+  const toJSON = t.mock.method(file, 'toJSON');
+  for (const input of [file, { name: 'a.mp4', file }, [{ files: [file] }], { toJSON: () => ({ file }) }]) {
+    const refusal = { ...INVALID, message: /(it|file|0) is bytes.*base64/ };
+    await assert.rejects(store.kv.put('upload', '', { once: { id: 'upload', input } }), refusal);
+    await assert.rejects(store.value('upload', z.any()).put(input), refusal);
+  }
+  assert.equal(toJSON.mock.callCount(), 0);
+});
+
 test('a deduplicated update() does not call its callback again', async () => {
   const balance = testStore().value('balance').json<number>();
   await balance.put(10);

@@ -48,15 +48,25 @@ function describeUnserializable(original: unknown, value: unknown): string | und
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (value === null) return tagOf(original) === 'Date' ? 'an invalid Date' : undefined;
   if (typeof value !== 'object') return undefined;
-  if (ArrayBuffer.isView(original)) return "bytes; pass them as text, such as buffer.toString('base64')";
   if (SERIALIZABLE.has(tagOf(value))) return undefined;
   return Object.keys(value).length === 0 ? `of type ${tagOf(value)}; pass an array or a plain object` : undefined;
 }
 
 function strictReplacer(this: Readonly<Record<string, unknown>>, field: string, value: unknown): unknown {
+  refuseBytes(field === '' ? 'it' : field, value);
   const loss = describeUnserializable(this[field], value);
   if (loss !== undefined) throw new TypeError(`${field === '' ? 'it' : field} is ${loss}`);
+
+  // JSON.stringify() calls a field's toJSON() before the replacer, and a Buffer's makes a number of each byte.
+  if (typeof value === 'object' && value !== null) {
+    for (const name of Object.keys(value)) refuseBytes(name, value[name as keyof object]);
+  }
   return value;
+}
+
+function refuseBytes(field: string, value: unknown): void {
+  if (!ArrayBuffer.isView(value)) return;
+  throw new TypeError(`${field} is bytes; pass them as text, such as buffer.toString('base64')`);
 }
 
 /** A deeper value, which may be a cycle, is left to strictReplacer(). */
@@ -118,6 +128,7 @@ export function jsonOf(name: string, value: unknown): string {
 function strictJsonOf(name: string, value: unknown): string {
   let json: string | undefined;
   try {
+    refuseBytes('it', value);
     json = JSON.stringify(value, strictReplacer);
   } catch (error) {
     throw invalid(`${name} cannot be serialized as JSON: ${messageOf(error)}`, error);
