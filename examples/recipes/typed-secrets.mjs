@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import { open } from 'quorate';
+import { open, twoWay } from 'quorate';
 import { z } from 'zod';
 
 const key = randomBytes(32); // A real program reads its key from a secret manager.
@@ -21,14 +21,13 @@ function decrypt(box) {
 }
 
 const store = await open({ dir: './data' });
-const Login = z.object({ password: z.string().transform(decrypt), uses: z.number().default(0) });
-const login = store.value('logins/mail', Login);
+const Secret = z.codec(z.string(), z.string(), { decode: decrypt, encode: encrypt });
+const Login = z.object({ password: Secret, uses: z.number() });
+const EncryptedLogin = twoWay(Login, (value) => Login.encode(value));
+const login = store.value('logins/mail', EncryptedLogin);
 
-await login.put({ password: encrypt('hunter2') });
-const used = await login.update((old) => ({ ...old, uses: old.uses + 1 })); // The ciphertext stays.
+await login.put({ password: 'hunter2', uses: 0 });
+const used = await login.update((old) => ({ ...old, uses: old.uses + 1 }));
 console.log(used); // => { password: 'hunter2', uses: 1 }
 console.log((await store.value('logins/mail').text().get())?.includes('hunter2')); // => false
-
-const changed = await login.update((old) => ({ ...old, password: encrypt('correct horse') }));
-console.log(changed.password); // => correct horse
 await store.close();

@@ -14,6 +14,8 @@ export const NODE_INTERNALS = [
   'server/test/http/',
   'client/test/http2.',
   'auth/audit-memory.',
+  // This test covers the heap that proxies take.
+  'codecs/long-list.',
   // These tests cover AsyncLocalStorage and diagnostics channels.
   'api/test/contract.members.',
   'api/test/tracing.',

@@ -21,7 +21,7 @@ const skip = skipWithout('chromium');
 /** Returns the page's script, which reports its results to the server that served the page. */
 function pageOf(endpoint: string): string {
   return `<!doctype html><script type="module">
-    import { connect } from '/client.js';
+    import { connect, twoWay } from '/client.js';
     const seen = [];
     try {
       const store = await connect('http://${endpoint}');
@@ -44,6 +44,10 @@ function pageOf(endpoint: string): string {
       await news.subscribe(heard.resolve);
       await news.publish('a message');
       seen.push(await heard.promise);
+      const Euros = { '~standard': { version: 1, vendor: 'test', validate: (cents) => ({ value: cents / 100 }) } };
+      const price = store.value('price', twoWay(Euros, (euros) => euros * 100));
+      await price.put(20);
+      seen.push(await price.update((euros) => euros + 5), await store.value('price').text().get());
       await store.close();
     } catch (error) {
       seen.push(String(error?.stack ?? error));
@@ -89,6 +93,8 @@ test('the store can be used from a web page in Chromium', { skip }, async () => 
       1,
       1,
       'a message',
+      25,
+      '2500',
     ]);
   } finally {
     browser.kill('SIGKILL');

@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const FRAGMENT = /(?<!\.m?[jt]s\):\n\n)```ts\n([^]*?)```/g;
 
 const EXPORTS = {
-  quorate: ['open', 'op', 'when', 'JobError', 'keepStore'],
+  quorate: ['open', 'op', 'when', 'JobError', 'keepStore', 'twoWay'],
   'quorate/client': ['connect'],
   'quorate/testing': ['testStore'],
   'quorate/keyv': ['KeyvStore'],

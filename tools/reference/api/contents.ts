@@ -39,7 +39,7 @@ export const PAGES: readonly Page[] = [
     name: 'recipes',
     entry: 'client',
     sections: {
-      'Typed values': ['Store.value', 'index:Value'],
+      'Typed values': ['Store.value', 'index:Value', 'twoWay'],
       Locks: ['Store.lock', 'index:Fence'],
       Semaphores: ['Store.semaphore'],
       Barriers: ['Store.barrier'],

@@ -16,6 +16,7 @@ const EXAMPLES: Readonly<Record<string, readonly [page: string, ...anchors: stri
   'basics/leases.mjs': ['store', 'leasesgrant'],
   'basics/testing.mjs': ['testing', 'teststore'],
   'recipes/typed-values.mjs': ['recipes', 'storevalue', 'valueupdate'],
+  'recipes/typed-secrets.mjs': ['recipes', 'twoway'],
   'recipes/locks.mjs': ['recipes', 'storelock'],
   'recipes/semaphores.mjs': ['recipes', 'storesemaphore'],
   'recipes/barriers.mjs': ['recipes', 'storebarrier'],

@@ -128,9 +128,9 @@ test('a schema refuses a wrong load, and replaces a stored value of another shap
   const untyped: { at: string } = await store.memo('m/', OPTIONS).get('a', () => ({ at: new Date(0) }));
   assert.equal(typeof untyped.at, 'string');
 
-  const memo = store.memo('m/', { ...OPTIONS, schema: z.object({ total: z.string().transform(Number) }) });
+  const memo = store.memo('m/', { ...OPTIONS, schema: z.object({ total: z.coerce.number<string>().max(5) }) });
   // @ts-expect-error: the load returns the schema's input
-  const wrong = memo.get('a', () => ({ total: 5 }));
+  const wrong = memo.get('a', () => ({ total: 6 }));
   await assert.rejects(wrong, { kind: 'invalid', message: /total/ });
   const values: { total: number }[] = [];
   for (const total of ['5', '6']) values.push(await memo.get('a', () => ({ total })));

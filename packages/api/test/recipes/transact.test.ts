@@ -67,10 +67,10 @@ test('a transaction that always conflicts does not block the others', async () =
 test('a value that is read and written back is not transformed twice by its schema', async () => {
   await using store = testStore();
   const price = store.value('price', z.object({ cents: z.number().transform((euros) => 100 * euros) }));
-  await price.put({ cents: 5 });
+  await store.kv.put('price', '{"cents":5}');
   await assert.rejects(
     store.transact(async (tx) => tx.put(price, { cents: 0, ...(await tx.get(price)) })),
-    /second time/,
+    /would not read cents back.*twoWay/,
   );
   assert.deepEqual(await price.get(), { cents: 500 });
 });

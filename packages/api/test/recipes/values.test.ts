@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
-import { n, updated } from './codecs/setup.js';
+import { n } from './codecs/setup.js';
 
 const INVALID = { kind: 'invalid' };
 const seconds = z.number().transform((count) => count * 1000);
@@ -57,29 +57,11 @@ test('an initial value is validated by the schema but not transformed', async ()
   await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that is invalid/);
   assert.equal(await store.value('v', z.string().transform(Number), { initial: 5 }).get(), 5);
   const timed = store.value('v', z.object({ t: seconds, n }), { initial: { t: 5000, n: 0 } });
+  assert.deepEqual(await timed.get(), { t: 5000, n: 0 });
   await assert.rejects(
     timed.update((old) => ({ ...old, n: 1 })),
-    /transform t a second time/,
+    /would not read t back.*twoWay/,
   );
-  assert.deepEqual(await timed.update(({ t }) => ({ t: t / 1000, n: 1 })), { t: 5000, n: 1 });
-});
-
-test('update() fails if the schema would transform an already transformed field again', async () => {
-  const schema = z.object({ list: z.array(z.object({ t: seconds })), n });
-  const stored = { list: [{ t: 5 }], n: 0 };
-  await assert.rejects(
-    updated(schema, stored, (old) => ({ ...old, n: 1 })),
-    /transform list\.0\.t a second time/,
-  );
-  await assert.rejects(
-    updated(schema, stored, (old) => Object.assign(old, { n: 1 })),
-    INVALID,
-  );
-  const converted = await updated(schema, stored, ({ list }) => ({
-    list: list.map(({ t }) => ({ t: t / 1000 })),
-    n: 1,
-  }));
-  assert.deepEqual(converted, { ...stored, n: 1 });
 });
 
 test('bytes are refused before their toJSON() makes a number of each', async (t) => {

@@ -2,7 +2,7 @@
  * Type checks for typical uses of the interface. installed.slow.test.ts compiles this file against the installed
  * package.
  */
-import { type JobHandler, op, open, type Schema, type Store, when } from 'quorate';
+import { type JobHandler, op, open, type Schema, type Store, twoWay, when } from 'quorate';
 import { connect, type Store as StoreOfClient } from 'quorate/client';
 import { type Store as StoreOfTesting, testStore } from 'quorate/testing';
 
@@ -58,6 +58,15 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await due.publish({ at: '2030-01-01' });
   // @ts-expect-error A publisher gives the schema's input, not its output.
   await due.publish({ at: new Date() });
+  const dated = store.value(
+    'reminder',
+    twoWay(Reminder, ({ at }) => ({ at: at.toISOString() })),
+  );
+  await dated.put({ at: new Date() });
+  // @ts-expect-error With twoWay(), a write takes what a read returns.
+  await dated.put({ at: '2030-01-01' });
+  // @ts-expect-error encode() returns the schema's input.
+  twoWay(Reminder, ({ at }) => ({ at: at.getTime() }));
   await store.transact(async (tx) => tx.do(await store.channel('sent').json<Mail>().prepare({ to: '' })));
   await subscription.close();
 

@@ -14,7 +14,7 @@ import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
 export type { KeptStore, KeptTasks } from '@quorate/api';
-export { JobError, keepStore, op, StoreError, when } from '@quorate/api';
+export { JobError, keepStore, op, StoreError, twoWay, when } from '@quorate/api';
 export * from '@quorate/api/store-types';
 export type { HttpOptions } from './http-calls.js';
 

@@ -26,7 +26,6 @@ import {
 import { invalid } from '@quorate/store/common/errors';
 import { keyIdOf } from '@quorate/store/common/octets';
 import { RANGE_CHECKS, type RangeOptions } from '@quorate/store/kv/kv-options';
-import type { Read } from '../codecs/codecs.js';
 import { type UpdateFunction, Value, type ValueParts } from '../values/value.js';
 import type { KeyUses } from './mistakes.js';
 import type { RangePageOptions, ReadSet } from './read-set.js';
@@ -80,8 +79,8 @@ const TX_PUT_CHECKS: OptionChecks<TxPutOptions> = {
 export class Tx {
   readonly #reads: ReadSet;
   readonly #writes: WriteSet;
-  /** The last read of each typed value that is stored as JSON. */
-  readonly #typedReads = new Map<string, Read>();
+  /** The bytes that the last read of each typed value has found. */
+  readonly #typedReads = new Map<string, Uint8Array | undefined>();
   readonly #uses: KeyUses;
   /** The newest update() of each key. */
   readonly #updates = new Map<string, Promise<unknown>>();
@@ -250,7 +249,7 @@ export class Tx {
     return written;
   }
 
-  /** A value that was read and is put back gets the checks of update() for rounding and for a second transform. */
+  /** A value that was read and is put back gets the check of update() for rounded numbers. */
   async #encode(typed: ValueParts, given: unknown): Promise<Uint8Array> {
     const encoding = typed.codec.encode(given, this.#typedReads.get(keyIdOf(typed.key)));
     const encoded =
@@ -284,8 +283,7 @@ export class Tx {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
       this.#uses.noteFound(id, found, guard);
       const value = typed === undefined ? found : await typed.decode(found);
-      const read = typed?.codec.readOf?.(found?.value, value);
-      if (read !== undefined) this.#typedReads.set(id, read);
+      if (typed !== undefined) this.#typedReads.set(id, found?.value);
       results.push(value);
     }
     return results;

@@ -58,18 +58,8 @@ const NOTED = '=';
 /** Most bytes of a value in a note. Markers stay for ten minutes or more, so large notes would fill the store. */
 const NOTE_BYTES_MAX = 4096;
 
-/** A value in which each field may have its input type or its output type. */
-type Mixed<Input, Output> =
-  | Input
-  | Output
-  | (Input extends readonly (infer Item)[]
-      ? readonly Mixed<Item, Output extends readonly (infer Read)[] ? Read : never>[]
-      : Input extends object
-        ? { [Name in keyof Input]: Mixed<Input[Name], Output extends { [Key in Name]?: infer Read } ? Read : never> }
-        : never);
-
-/** The function of an update. It returns a field as it has got it, or in the form that put() takes. */
-export type UpdateFunction<Input, Output> = (old: Output) => Mixed<Input, Output> | PromiseLike<Mixed<Input, Output>>;
+/** The function of an update. It returns the value in the form that it has got, or in the form that put() takes. */
+export type UpdateFunction<Input, Output> = (old: Output) => Input | Output | PromiseLike<Input | Output>;
 
 /** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
 interface Updated<Output> {
@@ -127,7 +117,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     return (await this.#decode(await this.#store.kv.get(this.#key, options))) as Output | Absent;
   }
 
-  /** Writes the value. If there is a schema, an invalid value is rejected before anything is sent. */
+  /** Writes the value, or what the schema returns for it. An invalid value is rejected before anything is sent. */
   async put(value: Input, options?: PutOptions): Promise<PutResult> {
     return await this.#store.kv.put(this.#key, await this.#codec.encode(value), options);
   }
@@ -147,8 +137,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * writes the key in between, `change` is called again. Rejects if the key does not exist and has no initial value,
    * or if the write would round a stored number, such as a 64-bit id.
    *
-   * With a schema, only what `change` changes is written, and every other field stays as it is stored. `change` gets
-   * the schema's output, and returns a field that it changes as you would pass it to put().
+   * With a schema, `change` gets the schema's output, and its result is written as by put(). A field that it leaves
+   * unchanged stays as it is stored, and so does a field that the schema does not know.
    *
    * A repetition with the same `once` id does not call `change`, and returns the first result.
    */
@@ -256,7 +246,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const [codec, stored] = [this.#codec, found?.value];
     // The callback may mutate its argument, and `found` shares its bytes with that argument.
     const next = await (codec.update?.(stored, old, change) ??
-      codec.encode((await change(copyOf(old))) as Input, codec.readOf?.(stored, old)));
+      codec.encode((await change(copyOf(old))) as Input, stored));
     return { next, written: await this.#codec.decode(octets(checks.textOrBytes('value', next))) };
   }
 

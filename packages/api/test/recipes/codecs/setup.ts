@@ -1,15 +1,29 @@
 /** Helpers for the tests of what a write with a schema stores. */
 import { randomUUID } from 'node:crypto';
-import type { Schema } from '@quorate/api';
+import { type Schema, twoWay } from '@quorate/api';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
 
 export const n = z.number();
 export const random = z.string().default(() => randomUUID());
-export const encrypt = (text: string): string => `enc:${btoa(text)}`;
-/** Passes on the plain text of records from before the encryption. */
-export const decrypt = (text: string): string => (text.startsWith('enc:') ? atob(text.slice(4)) : text);
-export const secret = z.string().transform(decrypt);
+/** Gives another ciphertext each time, as a real cipher does. */
+export const encrypt = (text: string): string => `${randomUUID()}:${btoa(text)}`;
+
+export function decrypt(text: string): string {
+  if (text[36] !== ':') throw new Error('this is no ciphertext');
+  return atob(text.slice(37));
+}
+
+export const secret = z.codec(z.string(), z.string(), { decode: decrypt, encode: encrypt });
+export const euros = z.codec(z.int(), n, { decode: (cents) => cents / 100, encode: (sum) => Math.round(sum * 100) });
+export const bothWays = <Output>(schema: z.ZodType<Output>): Schema<Output> =>
+  twoWay(schema, (value) => schema.encode(value));
+
+/** The refusal of a schema that converts the field one way. */
+export const oneWay = (field: string): object => ({
+  kind: 'invalid',
+  message: new RegExp(`would not read ${field} back as it returns it: pass twoWay`),
+});
 
 const store = testStore();
 let keys = 0;

@@ -1,10 +1,10 @@
-/** Tests that a write stores the fields that its schema reads. */
+/** Tests that a write stores what its schema returns. */
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
-import { n, namesOf, random, stored } from './setup.js';
+import { encrypt, euros, n, namesOf, oneWay, random, secret, stored } from './setup.js';
 
 const ROW = { id: 7, name: 'Ada', passwordHash: 'bcrypt-hash' };
 const User = z.object({ id: n, name: z.string(), key: random });
@@ -117,53 +117,87 @@ test('a write stores a default of each type, however it is declared', async () =
   assert.deepEqual(await stored(schema, {}), JSON.parse(JSON.stringify(schema.parse({}))));
 });
 
-const compute = (old: { box: string }): object => ({ ...old, plain: atob(old.box), nonce: randomUUID() });
+const compute = (old: { box: string }): object => ({ ...old, plain: atob(old.box) });
 
 test('a write stores no computed field, even if the caller passes it', async () => {
-  for (const object of [z.object, z.looseObject, z.strictObject]) {
-    const login = object({ box: z.string(), d: n.default(1) }).transform(compute);
-    assert.deepEqual(await stored(login, { box: 'YQ==' }), { box: 'YQ==', d: 1 });
+  const login = z.object({ box: z.string(), d: n.default(1) }).transform(compute);
+  const expected = { box: 'YQ==', d: 1 };
+  assert.deepEqual(await stored(login, { box: 'YQ==' }), expected);
+  assert.deepEqual(await stored(login, login.parse({ box: 'YQ==' })), expected);
+  assert.deepEqual(await stored(z.object({ login: login.prefault({ box: 'YQ==' }) }), {}), { login: expected });
+});
+
+const hash = (text: string): string => `$${createHash('sha256').update(text).digest('hex')}`;
+
+test('a write stores a hashed password and a shortened card number, and never the originals', async () => {
+  const password = z.string().transform((text) => (text.startsWith('$') ? text : hash(text)));
+  const card = z.string().transform((text) => text.slice(-4));
+  assert.deepEqual(await stored(z.object({ password, card }), { password: 'hunter2', card: '4000123456789010' }), {
+    password: hash('hunter2'),
+    card: '9010',
+  });
+});
+
+test('a schema that converts one way is refused, with the field and the cure', async () => {
+  for (const [field, given] of [
+    [z.string().transform(hash), 'hunter2'],
+    [euros, 2000],
+    [secret, encrypt('hunter2')],
+    [z.string().transform(BigInt), '10'],
+    [z.array(n).transform((all) => new Set(all)), [1]],
+    [z.string().transform((text) => text.split(',')), 'a,b'],
+    [n.default(5).transform((seconds) => seconds * 1000), undefined],
+  ] as const) {
+    const schema = z.object({ inner: z.object({ fine: n, field }) });
+    await assert.rejects(stored(schema, { inner: { fine: 1, field: given } }), oneWay('inner.field'));
   }
-  const login = z.object({ box: z.string() }).transform(compute);
-  assert.deepEqual(await stored(login, login.parse({ box: 'YQ==' })), { box: 'YQ==' });
-  assert.deepEqual(await stored(z.object({ login: login.prefault({ box: 'YQ==' }) }), {}), { login: { box: 'YQ==' } });
-  assert.deepEqual(
-    await stored(
-      z.object({
-        none: z
-          .string()
-          .optional()
-          .transform((text) => text ?? null),
-      }),
-      {},
-    ),
-    {},
+  const renaming = z.object({ user_id: n.optional() }).transform((row) => ({ userId: row.user_id }));
+  await assert.rejects(stored(renaming, { user_id: 1 }), oneWay('userId'));
+  await assert.rejects(
+    stored(z.strictObject({ box: z.string() }).transform(compute), { box: 'YQ==' }),
+    oneWay('plain'),
   );
 });
 
-test('a write keeps what its schema reads or passes on, wherever the output has it', async () => {
-  class Client {
-    readonly #config: unknown;
-    constructor(config: unknown) {
-      this.#config = config;
-    }
-    get config(): unknown {
-      return this.#config;
-    }
+test('the refusal of z.date() advises z.coerce.date()', async () => {
+  const refusal = { kind: 'invalid', message: /\bat\b.*z\.coerce\.date\(\)/ };
+  await assert.rejects(stored(z.object({ at: z.date() }), { at: new Date() }), refusal);
+  await assert.rejects(stored(z.object({ at: z.date().default(() => new Date()) }), {}), refusal);
+});
+
+test('a blank that the schema returns and would not accept is left out', async () => {
+  const Profile = z.object({ n, site: z.url().default(''), isPublic: z.stringbool().default(false) });
+  assert.deepEqual(await stored(Profile, { n: 1 }), { n: 1 });
+  assert.deepEqual(await stored(Profile, { n: 1, isPublic: 'no' }), { n: 1 });
+  await assert.rejects(stored(Profile, { n: 1, site: '' }), /site: Invalid URL/);
+});
+
+test('a random default is stored behind a step that copies its input', async () => {
+  for (const copy of [(old: object) => ({ ...old }), (old: object) => structuredClone(old)]) {
+    assert.deepEqual(await namesOf(z.preprocess(copy, User), ROW), ['id', 'key', 'name']);
   }
+});
+
+test('an async step that throws rejects the call, and runs once', async () => {
+  await using store = testStore();
+  let runs = 0;
+  const exists = async (): Promise<boolean> => {
+    runs += 1;
+    throw new Error('the database is down');
+  };
+  const order = store.value('order', z.object({ user: z.string().refine(exists) }));
+  await store.kv.put('order', '{"user":"ada"}');
+  // Nobody could catch the rejection of a second run.
+  await assert.rejects(order.put({ user: 'ada' }), /database is down/);
+  await assert.rejects(order.get(), /database is down/);
+  assert.equal(runs, 2);
+});
+
+test('a write keeps the parts that its schema passes on unseen', async () => {
   const config = { host: 'db', pool: { size: 5 } };
-  const checked = z.custom((given) => 'host' in (given as object));
-  for (const schema of [
-    z.object({ config: checked }).transform((given) => ({ moved: given.config })),
-    z.object({ config: z.unknown() }).transform((given) => new Client(given.config)),
-    z.object({ config: z.unknown() }).transform(() => 0),
-    z.object({ config: z.looseObject({}) }),
-    z.preprocess((given) => structuredClone(given), z.object({})),
-  ]) {
-    assert.deepEqual(await stored(schema, { config }), { config });
+  for (const part of [z.custom((given) => 'host' in (given as object)), z.unknown(), z.looseObject({})]) {
+    assert.deepEqual(await stored(z.object({ config: part }), { config }), { config });
   }
-  const moving = z.object({ config: z.object({ host: z.string() }) }).transform((given) => new Client(given.config));
-  assert.deepEqual(await stored(moving, { config }), { config: { host: 'db' } });
   assert.deepEqual(await stored(z.object({ name: z.string().optional() }), { hash: 1 }), {});
 });
 
@@ -174,51 +208,32 @@ test('each item of a sorted list stores its own defaults', async () => {
   assert.deepEqual(
     list.map(({ rank, role, id }) => [rank, role, id.length]),
     [
-      [2, 'user', 36],
       [1, 'admin', 36],
+      [2, 'user', 36],
     ],
   );
 });
 
-test('a default that would be read differently is refused by its name', async () => {
-  for (const field of [
-    z.date().default(() => new Date()),
-    z.any().default(() => new Date()),
-    n.default(5).transform((seconds) => seconds * 1000),
-    z.coerce.bigint().default(1n),
-    n.min(1).default(0),
-  ]) {
-    const schema = z.object({ inner: z.object({ fine: random, field }) });
-    await assert.rejects(stored(schema, { inner: {} }), {
-      kind: 'invalid',
-      message: /default of inner\.field cannot.*pass the field/,
-    });
-  }
+const Migrating = z.preprocess(
+  (old: { v?: number; cents: number }) => (old.v ? old : { v: 2, cents: old.cents * 100 }),
+  z.object({ v: n, cents: n }),
+);
+
+test('a value in an old form is stored in the new one', async () => {
+  assert.deepEqual(await stored(Migrating, { cents: 5 }), { v: 2, cents: 500 });
 });
 
-test('the fields of another form are no defaults', async () => {
-  const migrating = z.preprocess(
-    (old: { v?: number; cents: number }) => (old.v ? old : { v: 2, cents: old.cents * 100 }),
-    z.object({ v: n, cents: n }),
-  );
-  assert.deepEqual(await stored(migrating, { cents: 5 }), { cents: 5 });
-  const dated = z.union([
-    z.object({ v: z.literal(2), at: z.coerce.date() }),
-    z.object({ at: n }).transform(({ at }) => ({ v: 2, at: new Date(at * 1000) })),
-  ]);
-  assert.deepEqual(await stored(z.object({ dated, d: n.default(1) }), { dated: { at: 5 } }), {
-    dated: { at: 5 },
-    d: 1,
+test('a repeat stores what its schema returns, and refuses a form that its runs would misread', async () => {
+  await using store = testStore();
+  const queue = store.queue('q', {
+    schema: z.object({ card: z.string().transform((all) => all.slice(-4)), key: random }),
   });
-
-  const sealed = z.object({ box: z.string() }).transform(({ box }) => ({ plain: atob(box) }));
-  const assigning = z.preprocess(
-    (given: { box: string }) => Object.assign(given, { plain: atob(given.box) }),
-    z.object({ plain: z.string() }),
+  await queue.repeat('r', { pattern: '* * * * *', value: { card: '4000123456789010' } });
+  assert.deepEqual((await queue.repeats())[0]?.value, { card: '9010' });
+  await assert.rejects(
+    store.queue('q', { schema: Migrating }).repeat('r', { pattern: '* * * * *', value: { cents: 5 } }),
+    /would lose cents: pass the value in the form that the schema returns/,
   );
-  for (const schema of [z.union([z.object({ plain: z.string() }), sealed]), assigning]) {
-    assert.deepEqual(await stored(schema, { box: 'YQ==' }), { box: 'YQ==' });
-  }
 });
 
 test('a write stores the value that a declared function has now', async () => {
@@ -258,13 +273,9 @@ test('a cycle is refused after few visits of its objects', async () => {
   assert.ok(visits < 20, `${visits} visits`);
 });
 
-test('a schema gets the JSON form of a value, and its changes to that input are not stored', async () => {
+test('a schema gets the JSON form of a value', async () => {
   const seen: unknown[] = [];
-  const schema = z.any().transform((given) => {
-    seen.push(structuredClone(given));
-    given.inner.n += 1;
-    return 0;
-  });
+  const schema = z.any().refine((given) => seen.push(structuredClone(given)));
   const inner = { n: -0, gone: undefined, [Symbol('hidden')]: 1 };
   for (const other of [[1], [undefined], new Date(0), JSON.parse('{"__proto__":{"a":1}}')]) {
     const expected = JSON.parse(JSON.stringify({ inner, other }));

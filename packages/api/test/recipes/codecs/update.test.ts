@@ -1,88 +1,73 @@
-/** Tests that update() changes only what its function changes. */
+/** Tests that update() keeps as stored what its function leaves unchanged. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
-import { decrypt, encrypt, n, random, secret, updated } from './setup.js';
+import { euros, n, oneWay, random, updated } from './setup.js';
 
-const password = encrypt('hunter2');
+test('an update through a schema that converts one way is refused', async () => {
+  // The second schema reads 25 as 0, and 0 as 0, so the result alone would pass.
+  for (const price of [euros, n.transform((cents) => Math.round(cents / 100))]) {
+    await assert.rejects(
+      updated(z.object({ price }), { price: 2000 }, (old) => ({ price: old.price + 5 })),
+      oneWay('price'),
+    );
+  }
+});
 
-test('a ciphertext stays, and the function may replace it', async () => {
-  const login = z.object({ calls: n, password: secret });
-  assert.deepEqual(await updated(login, { calls: 0, password }, (old) => ({ ...old, calls: 1 })), {
-    calls: 1,
-    password,
-  });
-  const changed = await updated(login, { calls: 0, password }, (old) => ({ ...old, password: encrypt('new') }));
-  assert.deepEqual(changed, { calls: 0, password: encrypt('new') });
-
+test('an update stores the defaults that it returns, also those of an unchanged list', async () => {
   await using store = testStore();
-  await store.value('v', login).put({ calls: 0, password });
-  const written = await store.transact((tx) => tx.update(store.value('v', login), (old) => ({ ...old, calls: 1 })));
-  assert.deepEqual([written.password, await store.value('v').json().get()], ['hunter2', { calls: 1, password }]);
+  const user = store.value('user', z.object({ n, token: random, list: z.array(z.object({ id: random })) }));
+  await store.kv.put('user', '{"n":1,"list":[{"newer":2}],"newer":1}');
+  const written = await user.update((old) => ({ ...old, n: 2 }));
+  assert.deepEqual(await user.get(), written);
+  assert.deepEqual(await store.value('user').json().get(), {
+    ...written,
+    list: [{ ...written.list[0], newer: 2 }],
+    newer: 1,
+  });
 });
 
-test('a ciphertext stays in an item that the function rebuilds, moves or clones', async () => {
-  const logins = z.array(z.object({ calls: n, password: secret }));
-  const list = [password, encrypt('other')].map((one) => ({ calls: 0, password: one }));
-  const rebuilt = await updated(logins, list, (old) =>
-    old.map((one) => ({ calls: 1, password: one.password })).toReversed(),
+test('an unchanged field keeps its stored form and its position', async () => {
+  const schema = z.object({
+    n,
+    plan: z.enum(['free']).catch('free'),
+    tier: z.enum(['low']).optional().catch(undefined),
+    kinds: z.array(z.string()).transform((all) => all.filter((kind) => kind === 'known')),
+  });
+  const old = { kinds: ['newer', 'known'], newer: 1, tier: 'high', plan: 'gold', n: 1 };
+  assert.equal(
+    JSON.stringify(await updated(schema, old, (read) => ({ ...read, n: 2 }))),
+    JSON.stringify({ ...old, n: 2 }),
   );
-  assert.deepEqual(rebuilt, list.map((one) => ({ ...one, calls: 1 })).toReversed());
-  assert.deepEqual(await updated(z.array(secret), [password, encrypt('b')], (old) => old.toReversed()), [
-    encrypt('b'),
-    password,
-  ]);
 });
 
-test('a missing field stays missing, and a new object or a removed field gets its defaults', async () => {
-  const tenant = z
-    .object({ seats: n, apiKey: z.string().optional() })
-    .transform((old) => ({ ...old, apiKey: old.apiKey ?? 'sk' }));
-  assert.deepEqual(await updated(tenant, { seats: 1 }, (old) => ({ ...old, seats: 2 })), { seats: 2 });
-  assert.deepEqual(await updated(tenant, { seats: 1 }, () => ({ seats: 2 })), { seats: 2 });
-
-  const schema = z.object({ id: random, token: random, list: z.array(z.object({ d: n.default(1) })) });
-  const result = await updated(schema, { token: 'old', list: [{}] }, (old) => ({
-    ...old,
-    token: undefined,
-    list: [...old.list, { stripped: 1 }],
-  }));
-  assert.match(JSON.stringify(result), /^\{"list":\[\{\},\{"d":1\}\],"token":"[-\da-f]{36}"\}$/);
+test('an item with a blank default may move', async () => {
+  const sites = z.array(z.object({ n, url: z.url().default('') }));
+  assert.deepEqual(await updated(sites, [{ n: 1, url: 'https://example.com' }, { n: 2 }], (old) => old.slice(1)), [
+    { n: 2 },
+  ]);
+  await assert.rejects(
+    updated(z.object({ n: n.min(1).default(5) }), { n: 1 }, () => ({ n: 0 })),
+    /n: Too small/,
+  );
 });
 
 test('a default object that the function changes is stored whole', async () => {
   const schema = z.object({
-    password: secret,
     prefs: z.object({ theme: z.string(), n }).default({ theme: 'light', n: 1 }),
   });
-  assert.deepEqual(await updated(schema, { password }, (old) => ({ ...old, prefs: { ...old.prefs, n: 2 } })), {
-    password,
+  assert.deepEqual(await updated(schema, {}, (old) => ({ ...old, prefs: { ...old.prefs, n: 2 } })), {
     prefs: { theme: 'light', n: 2 },
   });
 });
 
-test('a computed field is not stored, and a change of it is refused', async () => {
-  for (const object of [z.object, z.looseObject, z.strictObject]) {
-    const schema = object({ box: z.string(), n }).transform((old) => ({
-      ...old,
-      plain: atob(old.box),
-      at: Date.now(),
-      big: 1n,
-    }));
-    assert.deepEqual(await updated(schema, { box: 'YQ==', n: 1 }, (old) => ({ ...old, box: 'Yg==' })), {
-      box: 'Yg==',
-      n: 1,
-    });
-  }
-  const hiding = z
-    .object({ box: z.string().optional(), n })
-    .transform((old) => ({ n: old.n, plain: old.box && atob(old.box) }));
-  assert.deepEqual(await updated(hiding, { box: 'YQ==', n: 1 }, () => ({ n: 2 })), { box: 'YQ==', n: 2 });
-  await assert.rejects(
-    updated(hiding, { box: 'YQ==', n: 1 }, (old) => ({ ...old, plain: 'b' })),
-    /computes plain.*change the fields/,
-  );
+test('a computed field is not stored, and follows the field from which it is computed', async () => {
+  const schema = z.object({ box: z.string() }).transform((old) => ({ ...old, plain: atob(old.box) }));
+  assert.deepEqual(await updated(schema, { box: 'YQ==', newer: 1 }, (old) => ({ ...old, box: 'Yg==' })), {
+    box: 'Yg==',
+    newer: 1,
+  });
 });
 
 test('a change inside an instance of a class, or of a Date, is stored', async () => {
@@ -101,34 +86,7 @@ test('a change inside an instance of a class, or of a Date, is stored', async ()
   assert.deepEqual(result, { user: { name: 'b', newer: 1 }, at: new Date(0).toISOString() });
 });
 
-const migrate = ({ name, cents, ...rest }: { name: string; cents: number }): object => ({
-  ...rest,
-  v: 2,
-  first: name.split(' ')[0],
-  last: name.split(' ')[1],
-  cents: cents * 100,
-});
-
-test('an old record keeps its form if that can hold the change, and is migrated otherwise', async () => {
-  const current = z.object({
-    v: z.literal(2),
-    first: z.string(),
-    last: z.string().default(''),
-    cents: n,
-    calls: n,
-    password: secret,
-  });
-  const schema = z.preprocess(
-    (old: { v?: number; name: string; cents: number }) => (old.v ? old : migrate(old)),
-    current,
-  );
-  const old = { name: 'Ada Lovelace', cents: 5, calls: 0, password, newer: 1 };
-  assert.deepEqual(await updated(schema, old, (read) => ({ ...read, calls: 1 })), { ...old, calls: 1 });
-  const migrated = { ...old, v: 2, first: 'Ada', last: 'Lovelace', cents: 500 };
-  for (const change of [{ first: 'Augusta' }, { cents: 600 }]) {
-    assert.deepEqual(await updated(schema, old, (read) => ({ ...read, ...change })), { ...migrated, ...change });
-  }
-
+test('an old record keeps its fields if they can stay beside the change, and is replaced otherwise', async () => {
   const names = z.object({ first: z.string(), last: z.string().default('') });
   const union = z.union([
     names,
@@ -139,23 +97,29 @@ test('an old record keeps its form if that can hold the change, and is migrated 
     first: 'A',
     last: 'L',
   });
-  const renaming = z
-    .object({ name: z.string().optional(), title: z.string().optional() })
-    .transform(({ name, title }) => ({ title: name ?? title }));
-  assert.deepEqual(await updated(renaming, { name: 'old', newer: 1 }, () => ({})), { newer: 1 });
+
+  const converting = z.preprocess(
+    (old: { v?: number; cents: number }) => (old.v ? old : { ...old, v: 2, cents: old.cents * 100 }),
+    z.object({ v: n, cents: n, calls: n }),
+  );
+  assert.deepEqual(await updated(converting, { cents: 5, calls: 0 }, (read) => ({ ...read, calls: 1 })), {
+    v: 2,
+    cents: 500,
+    calls: 1,
+  });
 });
 
-test('items that cannot be told apart are never mixed up', async () => {
-  const list = ['b', 'hidden', 'a'].map(encrypt);
-  const strict = z.string().startsWith('enc:').pipe(secret);
-  for (const arrange of [(all: string[]) => all.toSorted(), (all: string[]) => all.filter((one) => one !== 'hidden')]) {
-    const schema = z.object({ list: z.array(strict).transform(arrange), n });
-    assert.deepEqual(await updated(schema, { list, n: 0 }, (old) => ({ ...old, n: 1 })), { list, n: 1 });
-    await assert.rejects(
-      updated(schema, { list, n: 0 }, (old) => ({ ...old, list: old.list.slice(1) })),
-      /sorts or filters list.*such as an id/,
-    );
-  }
+test('the runs of a schema in an update do not grow with the record', async () => {
+  let runs = 0;
+  const migrate = ({ name, ...old }: { name?: string }): object => (++runs && name ? { ...old, title: name } : old);
+  const list = z.preprocess(
+    migrate,
+    z.object({ title: z.string(), mails: z.record(z.string(), z.string().toLowerCase()) }),
+  );
+  const mails = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`user${at}`, `User${at}@example.com`]));
+  const result = await updated(list, { name: 'News', mails }, (old) => ({ ...old, title: 'Weekly' }));
+  assert.ok(runs <= 6, `${runs} runs`);
+  assert.equal(list.parse(result).title, 'Weekly');
 });
 
 test('a repeated update returns its first result', async () => {
@@ -181,13 +145,6 @@ test('unknown fields stay at their path, and the callback does not see them', as
   assert.deepEqual(result, { stats: { n: 2, last: 5 }, newer: [1] });
 });
 
-test('unknown fields move with their object', async () => {
-  const place = z.object({ n });
-  const schema = z.object({ home: place, former: place.optional() });
-  const result = await updated(schema, { home: { n: 1, zip: 7 } }, ({ home }) => ({ home: { n: 2 }, former: home }));
-  assert.deepEqual(result, { home: { n: 2 }, former: { n: 1, zip: 7 } });
-});
-
 test('unknown fields stay with their item when the callback or the schema reorders an array', async () => {
   const items = z.array(z.object({ n }));
   const list = [3, 1, 2].map((one) => ({ n: one, note: one }));
@@ -196,6 +153,11 @@ test('unknown fields stay with their item when the callback or the schema reorde
 
   const sorted = items.transform((all) => all.toSorted((a, b) => a.n - b.n));
   assert.deepEqual(await updated(sorted, list, (old) => old.slice(1)), [list[2], list[0]]);
+  const ranked = await updated(sorted, list, (old) => old.map((one) => ({ ...one, n: -one.n })));
+  assert.deepEqual(
+    ranked,
+    [3, 2, 1].map((one) => ({ n: -one, note: one })),
+  );
 });
 
 test('the callback can delete a field, also one that the schema does not know', async () => {
@@ -212,8 +174,8 @@ test('an old field that a schema migrates does not undo an update', async () => 
   const schema = z
     .object({ name: z.string().optional(), title: z.string().optional() })
     .transform(({ name, title }) => ({ title: name ?? title }));
-  const result = await updated(schema, { name: 'old', newer: 1 }, () => ({ title: 'new' }));
-  assert.deepEqual(result, { title: 'new', newer: 1 });
+  const result = await updated(schema, { name: 'old' }, () => ({ title: 'new' }));
+  assert.deepEqual(result, { title: 'new' });
 });
 
 test('update() refuses only a number that would change', async () => {
@@ -248,22 +210,10 @@ test('the items of a deep copy keep their unknown fields', async () => {
   assert.deepEqual(result, { list: [...list.slice(1), { id: 3 }] });
 });
 
-test('a copy gets the unknown fields of its own original', async () => {
-  const place = z.object({ n });
-  const places = { home: { n: 1, executor: 'a' }, work: { n: 2, executor: 'b' } };
-  const swapped = await updated(z.object({ home: place, work: place }), places, ({ home, work }) => ({
-    home: { ...work },
-    work: { ...home },
-  }));
-  assert.deepEqual(swapped, { home: places.work, work: places.home });
-
-  const twins = [{ n: 1 }, { n: 1, gift: 'Ann' }];
-  assert.deepEqual(await updated(z.array(place), twins, (old) => structuredClone(old)), twins);
-});
-
-test('update() removes a stored computed field that its callback returns as undefined', async () => {
-  const schema = z.object({ n }).transform((given) => ({ ...given, key: Buffer.from('computed') }));
-  assert.deepEqual(await updated(schema, { n: 1, key: 'earlier' }, (old) => ({ ...old, key: undefined })), { n: 1 });
+test('equal items keep their own unknown fields', async () => {
+  const [list, twins] = [z.array(z.object({ n })), [{ n: 1, gift: 'Ann' }, { n: 1 }]];
+  assert.deepEqual(await updated(list, twins, (old) => structuredClone(old)), twins);
+  assert.deepEqual(await updated(list, twins, (old) => old.slice(1)), [{ n: 1 }]);
 });
 
 test('update() stores no computed field beside deeply nested JSON', async () => {
@@ -272,64 +222,12 @@ test('update() stores no computed field beside deeply nested JSON', async () => 
   assert.deepEqual(await updated(schema, { doc }, (old) => ({ ...old })), { doc });
 });
 
-test('the function removes the right item of a sorted list, or is refused', async () => {
-  const members = z
-    .array(z.object({ role: z.string(), user: z.object({ name: z.string() }) }))
-    .transform((all) => all.toReversed());
-  const list = ['Zoe', 'Ada'].map((name) => ({ role: 'member', user: { name } }));
-  assert.deepEqual(await updated(members, list, (old) => old.filter(({ user }) => user.name !== 'Ada')), [list[0]]);
-  const numbers = z.array(z.coerce.number()).transform((all) => all.toSorted((a, b) => a - b));
-  await assert.rejects(
-    updated(numbers, ['5', '1'], (old) => old.slice(1)),
-    /cannot be told apart/,
-  );
-});
-
-test('a computed field follows the field from which it is computed, and brings no secret into the store', async () => {
-  const page = z
-    .object({ title: z.string(), slug: z.string().optional(), key: z.string().optional() })
-    .transform((read) => ({ ...read, slug: read.slug ?? read.title, key: read.key ?? 'secret' }));
-  assert.deepEqual(await updated(page, { title: 'a' }, (read) => ({ ...read, title: 'b' })), { title: 'b' });
-});
-
-test('a string that only equals a converted field is stored as it is', async () => {
-  const account = z
-    .strictObject({ user: z.string(), password: secret })
-    .transform((read) => ({ ...read, length: read.password.length }));
-  assert.deepEqual(await updated(account, { user: 'a', password }, (read) => ({ ...read, user: 'hunter2' })), {
-    user: 'hunter2',
-    password,
-  });
-});
-
-test('a new or moved secret leaves the other ciphertexts alone', async () => {
-  const versioned = z
-    .object({ keyId: n.optional(), password: z.string(), token: z.string() })
-    .transform(({ keyId, ...rest }) =>
-      keyId ? { password: decrypt(rest.password), token: decrypt(rest.token) } : rest,
-    );
-  const [old, next] = [{ keyId: 1, password, token: encrypt('token') }, encrypt('new')];
-  assert.deepEqual(await updated(versioned, old, (read) => ({ ...read, password: next })), { ...old, password: next });
-
-  const rotating = z.object({ current: secret, previous: secret.optional(), hint: z.string().optional() });
-  assert.deepEqual(
-    await updated(rotating, { current: password }, (read) => ({ current: next, previous: read.current })),
-    { current: next, previous: password },
-  );
-  assert.deepEqual(await updated(rotating, { current: password }, (read) => ({ ...read, hint: read.current })), {
-    current: password,
-    hint: 'hunter2',
-  });
-});
-
-test('each field of a result may have its input type or its output type', async () => {
+test("a result has the schema's input type or its output type", async () => {
   await using store = testStore();
-  const value = store.value(
-    'v',
-    z.object({ at: z.string().transform((text) => new Date(text)), size: z.string().transform(Number) }),
-  );
-  await value.put({ at: '2030-01-31', size: '1' });
-  assert.equal((await value.update((old) => ({ ...old, size: '2' }))).size, 2);
+  const value = store.value('v', z.object({ at: z.string().transform((text) => new Date(text)), n: n.default(1) }));
+  await value.put({ at: '2030-01-31' });
+  assert.equal((await value.update((old) => ({ ...old, n: 2 }))).n, 2);
+  assert.equal((await value.update(() => ({ at: '2031-01-31' }))).n, 1);
   // @ts-expect-error A boolean is neither.
-  await assert.rejects(value.update((old) => ({ ...old, size: true })));
+  await assert.rejects(value.update((old) => ({ ...old, n: true })));
 });
