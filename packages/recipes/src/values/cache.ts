@@ -6,6 +6,7 @@ import { CALL_OPTION_CHECKS, type CallOptions } from '@quorate/store/arguments/c
 import type { OptionChecks } from '@quorate/store/arguments/checks';
 import { checks } from '@quorate/store/arguments/store-checks';
 import { type Bytes, decodeUtf8 } from '@quorate/store/arguments/values';
+import type { KeyValue } from '@quorate/store/backend/backend';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { pause } from '@quorate/store/common/clock';
 import { StoreError } from '@quorate/store/common/errors';
@@ -91,7 +92,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     return this.#liveValues.size;
   }
 
-  /** Keys whose values do not fit the schema, with the reasons. The cache leaves them out. */
+  /** Keys whose values do not fit the schema, with the reasons. The cache leaves them out, with a warning. */
   get refused(): ReadonlyMap<string, StoreError> {
     return this.#refused;
   }
@@ -244,8 +245,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       } catch (error) {
         if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
         if (warnedAt !== this.#fullReadCount) {
-          const name = `the cache of ${JSON.stringify(decodeUtf8(this.#prefix))}`;
-          warn(`${name} keeps its old values, and is waiting for its permission to be restored`, error);
+          warn(`${this.#title} keeps its old values, and is waiting for its permission to be restored`, error);
         }
         warnedAt = this.#fullReadCount;
       }
@@ -253,39 +253,49 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   async #apply({ state, revision, events }: FollowedChange): Promise<void> {
+    const dropped: string[] = [];
+    const decode = async ({ key, value }: KeyValue, values = this.#values, refused = this.#refused): Promise<void> => {
+      const name = this.#nameOf(key);
+      try {
+        values.set(name, await this.#codec.decode(value));
+        refused.delete(name);
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error;
+        if (!this.#refused.has(name)) dropped.push(name);
+        refused.set(name, error);
+        values.delete(name);
+      }
+    };
+
     if (events === undefined) {
       const [values, refused] = [new Map<string, Value>(), new Map<string, StoreError>()];
-      for (const { key, value } of state.values()) await this.#decodeInto(key, value, values, refused);
+      for (const keyValue of state.values()) await decode(keyValue, values, refused);
       // Swap in the complete maps, so that readers never see a partial reload.
       [this.#values, this.#refused] = [values, refused];
       this.#fullReadCount += 1;
       this.#requestProgress = undefined;
     } else {
       for (const { type, keyValue } of events) {
-        if (type === 'put') await this.#decodeInto(keyValue.key, keyValue.value, this.#values, this.#refused);
+        if (type === 'put') await decode(keyValue);
         else for (const names of [this.#values, this.#refused]) names.delete(this.#nameOf(keyValue.key));
       }
     }
 
     this.#revision = revision;
     this.#keyCount = state.size;
+    this.#warnOf(dropped.filter((name) => this.#refused.has(name)));
   }
 
-  async #decodeInto(
-    key: Uint8Array,
-    bytes: Uint8Array,
-    values: Map<string, Value>,
-    refused: Map<string, StoreError>,
-  ): Promise<void> {
-    const name = this.#nameOf(key);
-    try {
-      values.set(name, await this.#codec.decode(bytes));
-      refused.delete(name);
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      refused.set(name, error);
-      values.delete(name);
-    }
+  /** Emits one warning for all keys of a change, because a new schema may refuse thousands. */
+  #warnOf([name, ...others]: readonly string[]): void {
+    if (name === undefined) return;
+    const error = this.#refused.get(name);
+    const rest = others.length === 0 ? '' : ` (and ${others.length} more; see cache.refused)`;
+    warn(`${this.#title} leaves out the invalid value of ${JSON.stringify(name)}${rest}`, error, error?.message);
+  }
+
+  get #title(): string {
+    return `the cache of ${JSON.stringify(decodeUtf8(this.#prefix))}`;
   }
 
   #nameOf(key: Uint8Array): string {
