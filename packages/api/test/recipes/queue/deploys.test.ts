@@ -77,10 +77,27 @@ test('an attempt is not counted if it failed only because the worker was stopped
   }
 });
 
+test('jobs still run in parallel after three long pauses of their process', async () => {
+  await using store = testStore();
+  const app = store.another();
+  await store.queue('q').addMany([1, 2, 3, 4].map((value) => ({ value })));
+  const untilAborted = (_: unknown, { signal }: { signal: AbortSignal }): Promise<void> =>
+    new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  void app.queue('q').work(untilAborted, { parallel: 4, onFailure() {} });
+  await store.clock.advance(1_000);
+  for (const _ of [1, 2, 3]) {
+    app.pause();
+    await store.clock.advance(12_000);
+    app.resume();
+    await store.clock.advance(30_000);
+    assert.equal((await store.queue('q').counts()).running, 4);
+  }
+});
+
 test('jobs that run in isolation after repeated crashes do not starve other queues', async () => {
   const store = testStore();
   await store.queue('exports').addMany([1, 2, 3].map((value) => ({ value })));
-  for (const app of [store.another(), store.another()]) {
+  for (const app of [1, 2, 3, 4].map(() => store.another())) {
     void app.queue('exports').work(() => wait(app, 60_000), { parallel: 3 });
     await store.clock.advance(1_000);
     app.crash();

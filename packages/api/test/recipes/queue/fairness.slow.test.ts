@@ -9,9 +9,9 @@ function many<Value>(length: number, job: NewJob<Value>): NewJob<Value>[] {
   return Array.from({ length }, () => job);
 }
 
-/** Lets the jobs of `q` crash twice. */
-async function crashTwice(store: TestStore): Promise<void> {
-  for (const app of [store.another(), store.another()]) {
+/** Lets the jobs of `q` crash so often that they must run alone. */
+async function crashUntilIsolated(store: TestStore): Promise<void> {
+  for (const app of [1, 2, 3, 4].map(() => store.another())) {
     void app.queue('q').work(() => new Promise(() => {}), { parallel: 50, ttlMs: 2_000 });
     await store.clock.advance(100);
     app.crash();
@@ -116,7 +116,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
     it('only one process stops taking new jobs while a job is waiting to run in isolation', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
-      await crashTwice(store);
+      await crashUntilIsolated(store);
       const apps = [1, 2, 3].map(() => processOf(store));
       await store.queue('long').addMany(many(3, { value: 0 }));
       for (const app of apps) void app.queue('long').work(() => wait(app, 60_000));
@@ -139,7 +139,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
     it('a job that must run in isolation eventually starts even if all processes are busy', async () => {
       const store = testStore();
       await store.queue('q').add('suspect');
-      await crashTwice(store);
+      await crashUntilIsolated(store);
       for (const name of ['q', 'other']) await store.queue(name).addMany(many(50, { value: 'sound' }));
       const [apps, runs] = [[processOf(store), processOf(store)], [] as unknown[]];
       for (const app of apps) void app.queue('other').work(() => wait(app, 7_000));
@@ -155,7 +155,7 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       for (const options of [{}, { rateLimit: { count: 2, perMs: 1_000 } }]) {
         const store = testStore();
         await store.queue('q').addMany(many(5, { value: 's' }));
-        await crashTwice(store);
+        await crashUntilIsolated(store);
         await store.queue('q').addMany(many(500, { value: '.' }));
         const app = processOf(store);
         let runs = '';

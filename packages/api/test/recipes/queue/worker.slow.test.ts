@@ -129,6 +129,14 @@ for (const attempts of [2, 3, 5]) {
   });
 }
 
+test('a job that crashes its process fails for good, also if it has more attempts than its worker', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 5 });
+  for (const id of ['a', 'poison']) await queue.add(id, { id });
+  assert.deepEqual(await crashLoop(store, ['q'], 1, 4), ['a']);
+  assert.equal((await queue.get('poison'))?.state, 'failed');
+});
+
 test('a job that crashes its process does not fail jobs from another queue in that process', async () => {
   const store = testStore();
   await store.queue('good').add(1, { id: 'a' });
