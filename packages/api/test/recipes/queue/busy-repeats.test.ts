@@ -40,6 +40,22 @@ test('due repeats hold up no job with a higher priority', async () => {
   assert.deepEqual(await keysLeft(store, 'q'), []);
 });
 
+test("a run takes its repeat's place in line, and does not wait for the other due repeats", async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  for (let id = 0; id < 60; id++) await queue.repeat(String(id), EACH_MINUTE);
+  const addedRuns: number[] = [];
+  void queue.work(async () => {
+    addedRuns.push((await queue.repeats()).filter(({ lastAt }) => lastAt !== undefined).length);
+  });
+  await store.clock.advance(1.5 * MINUTE_MS);
+  assert.equal(addedRuns.length, 60);
+  assert.ok(
+    addedRuns.every((added, started) => added <= started + 10),
+    String(addedRuns),
+  );
+});
+
 test('a due repeat is counted apart, and does not age a new job', async () => {
   const store = testStore();
   const queue = store.queue('q');
