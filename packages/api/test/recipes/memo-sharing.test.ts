@@ -105,17 +105,30 @@ test('a load that may outlast the tombstone of a deletion is not stored', async 
   assert.deepEqual([await slow, await memo.get('a', () => 'new')], ['old', 'new']);
 });
 
-test('the calls that wait for a slow load start only one more', async () => {
+test('the calls that wait for a slow load start another every 30 s, and return the first result', async () => {
   const store = testStore();
   const memo = store.memo<number>('m/', OPTIONS);
   let loads = 0;
   const load = () => {
     const own = ++loads;
-    return sleep(store, HOUR_MS / 6).then(() => own);
+    return sleep(store, 100_000).then(() => own);
   };
   const results = Promise.all(KEYS.map(() => memo.get('k', load)));
   await store.clock.advance(HOUR_MS);
-  assert.deepEqual([new Set(await results), loads], [new Set([1]), 2]);
+  assert.deepEqual([new Set(await results), loads], [new Set([1]), 4]);
+});
+
+test('behind several hung loads, only the calls that started them keep waiting', async () => {
+  const store = testStore();
+  const memo = store.memo<number>('m/', OPTIONS);
+  let [loads, waiting] = [0, 0];
+  const load = () => (++loads <= 3 ? new Promise<number>(() => {}) : 10);
+  for (let second = 0; second < 120; second += 1) {
+    waiting += 1;
+    void memo.get('k', load).then(() => (waiting -= 1));
+    await store.clock.advance(1_000);
+  }
+  assert.deepEqual([waiting, loads], [3, 4]);
 });
 
 test('a load that began before clear() is not stored, although the generations have expired meanwhile', async () => {
@@ -128,4 +141,25 @@ test('a load that began before clear() is not stored, although the generations h
   await memo.clear();
   await store.clock.advance(20_000);
   assert.deepEqual([await old, await memo.get('k', () => 'new')], ['old', 'new']);
+});
+
+test('concurrent calls of clear() take a few transactions each', async (t) => {
+  const store = testStore();
+  const memo = store.memo('m/', OPTIONS);
+  await memo.get('k', () => 'old');
+  const txn = t.mock.method(Store.backendOf(store), 'txn');
+  await Promise.all(KEYS.slice(0, 50).map(() => memo.clear()));
+  assert.ok(txn.mock.callCount() <= 4 * 50, `${txn.mock.callCount()} transactions`);
+  assert.equal(await memo.get('k', () => 'new'), 'new');
+});
+
+test('clear() does not count the generations that ended before it began', async () => {
+  const store = testStore();
+  const [admin, web] = [store.memo('m/', OPTIONS), store.another().memo('m/', OPTIONS)];
+  await admin.clear();
+  await web.clear();
+  await web.get('k', () => 'old');
+  await store.clock.advance(10);
+  await admin.clear();
+  assert.equal(await web.get('k', () => 'new'), 'new');
 });
