@@ -68,7 +68,7 @@ export class FixedWindows {
 
     if (![0, 59_000, 59_999].includes(resetAtMs % 60_000)) {
       throw invalid(
-        `resetAt is ${new Date(resetAtMs).toISOString()}; expected a whole minute, because a time that moves with the clock would never limit: pass a duration as perMs, or round a fixed time up`,
+        `resetAt is ${new Date(resetAtMs).toISOString()}; expected a whole minute, because a time that moves with the clock would never limit: use perMs for a duration, and a fixed time of day, such as the next midnight, for resetAt`,
       );
     }
 

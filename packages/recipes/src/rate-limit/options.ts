@@ -25,7 +25,7 @@ export interface FixedWindowOptions extends CallOptions {
   readonly count: number;
   /**
    * Time of the next reset, as a Date or in milliseconds since 1970. Calls count together if they have the same name
-   * and time.
+   * and time, so pass a fixed time of day, such as the next midnight. For a duration, use `perMs`.
    */
   readonly resetAt: Date | number;
   /** Not allowed with `resetAt`. */
