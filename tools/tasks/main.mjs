@@ -80,7 +80,11 @@ const TASKS = {
         `${LINTERS}/node_modules/.bin/tsgolint${process.platform === 'win32' ? '.cmd' : ''}`;
       node(`${LINTERS}/node_modules/oxlint/bin/oxlint`, '--type-aware', '--deny-warnings');
     });
-    await timed("checking the examples' types", () => void node(TSC, '-p', 'examples'));
+    await timed("checking the examples' types", () => {
+      node(TSC, '-p', 'examples');
+      // The programs in JavaScript may leave a parameter without a type, but those in TypeScript may not.
+      node(TSC, '-p', 'examples/tsconfig.typed.json');
+    });
     await timed('checking imports, names and links', () => void node('tools/dist/check.js'));
     await timed('checking the generated files', () => void node('tools/dist/reference/main.js', '--check'));
   },

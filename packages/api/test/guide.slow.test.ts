@@ -50,6 +50,9 @@ const NESTJS = 'examples/redis/nestjs.mts';
 /** These programs need a server of Postgres or Redis, and its client, so run them by hand after a change. */
 const OTHER_STORES = ['examples/postgres/fencing.mjs', 'examples/postgres/outbox.mjs', 'examples/redis/move.mjs'];
 
+/** Other programs import these files, which print nothing. */
+const MODULES = ['examples/log/log.mts', 'examples/workflow/workflow.mts'];
+
 /** The line that the guide tells its readers to replace in order to use a cluster. */
 const OPENING = "const store = await open({ dir: './data' });";
 
@@ -98,6 +101,23 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     assert.deepEqual([await deposit('a', 500), await deposit('', 5), await deposit('b', '5')], [422, 400, 400]);
     assert.deepEqual([await deposit('b', 5), await deposit('a', 5)], [{ balance: 10 }, { balance: 5 }]);
   },
+  'examples/log/server.mts': async (url) => {
+    const progress = `${url}/tasks/7/progress`;
+    const post = async (body: string): Promise<string> =>
+      (await (await fetch(progress, { method: 'POST', body })).json()) as string;
+    const readAfter = async (id: string, end: string): Promise<string> => {
+      const { body } = await fetch(progress, { headers: { 'Last-Event-ID': id } });
+      let text = '';
+      for await (const chunk of body ?? []) if ((text += Buffer.from(chunk).toString()).endsWith(end)) break;
+      return text;
+    };
+    const [first, second] = [await post('started'), await post('two\n\nlines')];
+    const events = [`id: ${first}\ndata: "started"\n\n`, `id: ${second}\ndata: "two\\n\\nlines"\n\n`];
+    assert.equal(await readAfter(first, 'lines"\n\n'), events[1]);
+    assert.equal(await readAfter('1-unknown', 'lines"\n\n'), `event: reset\nid:\ndata:\n\n${events.join('')}`);
+    const [live, third] = await Promise.all([readAfter(second, '\n\n'), post('done')]);
+    assert.equal(live, `id: ${third}\ndata: "done"\n\n`);
+  },
   'examples/basics/sessions.mjs': async (url) => {
     assert.equal((await fetch(`${url}/me`)).status, 401);
     const login = await fetch(`${url}/login`, { method: 'POST' });
@@ -109,7 +129,8 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
 /** Node.js before 24 cannot parse `await using`. */
 const TOO_NEW = Number.parseInt(process.versions.node, 10) < 24 ? ['examples/recipes/try-lock.mjs'] : [];
 const SCRIPTS = EXAMPLES.filter(
-  (file) => ![...ENDLESS, NESTJS, ...OTHER_STORES, ...TOO_NEW].includes(file) && WEB_SERVERS[file] === undefined,
+  (file) =>
+    ![...ENDLESS, ...MODULES, NESTJS, ...OTHER_STORES, ...TOO_NEW].includes(file) && WEB_SERVERS[file] === undefined,
 );
 
 /**
@@ -149,7 +170,10 @@ function installed(program: string): string {
   const project = process.env['EXAMPLES_PROJECT'];
   const folder = project === undefined ? userFolder(PACKAGES) : mkdtempSync(path.join(project, 'example-'));
   folders.push(folder);
-  writeFileSync(path.join(folder, 'program.mjs'), program);
+  writeFileSync(path.join(folder, 'program.mjs'), program.replaceAll(/(?<=from "\.\/\w+)\.mts/g, '.mjs'));
+  for (const file of MODULES.filter((one) => program.includes(`./${path.basename(one)}`))) {
+    writeFileSync(path.join(folder, `${path.basename(file, '.mts')}.mjs`), withoutTypes(file, read(file)));
+  }
   return folder;
 }
 
@@ -196,7 +220,7 @@ function isListening(port: number): Promise<boolean> {
 async function checkWebServers(adapt: (program: string) => string): Promise<void> {
   for (const [file, request] of Object.entries(WEB_SERVERS)) {
     const [port = 0] = await freePorts(1);
-    const cwd = installed(adapt(read(file)).replace('app.listen(3000)', `app.listen(${port})`));
+    const cwd = installed(withoutTypes(file, adapt(read(file)).replace('app.listen(3000)', `app.listen(${port})`)));
     const child = spawn(process.execPath, ['program.mjs'], { cwd, stdio: ['ignore', 'inherit', 'inherit'] });
     const exited = once(child, 'exit');
     try {
