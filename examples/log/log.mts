@@ -32,10 +32,11 @@ export function logOf<Type>(store: Store, name: string, { keepMs }: { keepMs: nu
         let readAt = -1;
         // The watch only wakes the reader. Its first batch comes at once.
         for await (const { revision } of store.watch({ prefix, signal }).batches()) {
-          for (let more = revision > readAt; more && !signal?.aborted; ) {
+          for (let more = revision > readAt; more; ) {
+            if (signal?.aborted) return;
             const from = seen ? keyOf(Number.parseInt(seen, 10)) : prefix;
             const page = await store.kv.range({ from, to: `${prefix}~`, limit: 100 });
-            const entries = page.keyValues.map(({ value }): Entry<Type> => JSON.parse(`${value}`));
+            const entries: Entry<Type>[] = page.keyValues.map((kv) => JSON.parse(String(kv.value)));
             if (seen && entries.shift()?.id !== seen) {
               seen = undefined;
               yield { isReset: true };

@@ -19,15 +19,15 @@ type Name<Events> = keyof Events & string;
 /** An event's value, or undefined if its wait has expired. */
 type Received<Value> = Promise<Json<Value> | undefined>;
 export type Steps<Events> = {
-  step<R>(name: string, work: Work<R>, options?: StepOptions<R>): Promise<Json<R>>;
-  waitFor<N extends Name<Events>>(name: N, timeoutMs: number): Received<Events[N]>;
+  step: <R>(name: string, work: Work<R>, options?: StepOptions<R>) => Promise<Json<R>>;
+  waitFor: <N extends Name<Events>>(name: N, timeoutMs: number) => Received<Events[N]>;
 };
 
-type Entry = { state: 'begun' | 'done' | 'refused' | 'aborted'; value?: any };
+type Entry = { state: 'begun' | 'done' | 'refused' | 'aborted'; value?: unknown; reason?: string };
 type Status = { state: 'open' | 'done' | 'stopped' | 'failed'; reason?: string; jobId?: string };
 type Entries = Record<string, Entry>;
 /** Once a run has a `stopReason`, no further step begins. */
-type Run = { input: any; status: Status; stopReason?: string; steps: Entries; events: Entries };
+type Run = { input: unknown; status: Status; stopReason?: string; steps: Entries; events: Entries };
 type Task = { id: string; kind: 'advance' | 'cancel' | 'report' | 'expire'; event?: string };
 type Job = JobWithParts<Task>;
 
@@ -76,13 +76,15 @@ export function workflowOf<Input, Events = {}>(
 
   async function handle(job: Job, { signal }: { signal: AbortSignal }) {
     const [{ id, kind, event }, [part]] = [job.value, job.parts];
-    if (kind === 'expire') return await send(id, event as Name<Events>, undefined as never);
+    if (kind === 'expire') await send(id, event as Name<Events>, undefined as never);
     if (part?.state === 'failed') {
       await change(job, () => ({
         status: { state: 'failed', reason: part.error, jobId: part.id },
       }));
     }
-    const run = kind === 'report' ? undefined : await recordOf(id).get();
+    if (kind === 'expire' || kind === 'report') return;
+
+    const run = await recordOf(id).get();
     if (run === undefined || run.status.state === 'stopped') return;
     // Only its dead letter continues a failed run. A cancellation also undoes a run that is done.
     if (run.status.state !== 'open' && run.status.jobId !== job.id && kind !== 'cancel') return;
@@ -127,7 +129,7 @@ export function workflowOf<Input, Events = {}>(
         const value = await Promise.race([work({ key: keyOf(id, name), signal }), expired]);
         entry = JSON.parse(JSON.stringify({ state: 'done', value })); // as later jobs will read it
       } catch (error) {
-        if (error instanceof Refusal) entry = { state: 'refused', value: error.message };
+        if (error instanceof Refusal) entry = { state: 'refused', reason: error.message };
         else if (stop.aborted && !isUndo) entry = { state: 'aborted' };
         else throw error;
       } finally {
@@ -139,11 +141,11 @@ export function workflowOf<Input, Events = {}>(
 
     // The program sees only what the record keeps, so each job takes the same path through it.
     // After an error, or without its event, the promise stays pending, and a later job goes on.
-    function track(name: string, act: () => Promise<Entry | undefined>) {
-      const outcome = new Promise<any>((resolve, reject) => {
+    function track<Result>(name: string, act: () => Promise<Entry | undefined>) {
+      const outcome = new Promise<Result>((resolve, reject) => {
         const settle = (entry?: Entry) => {
-          if (entry?.state === 'done') resolve(entry.value);
-          if (entry?.state === 'refused') reject(new Refusal(entry.value));
+          if (entry?.state === 'done') resolve(entry.value as Result);
+          if (entry?.state === 'refused') reject(new Refusal(entry.reason));
         };
         if (names.has(name)) end ??= { error: mistake(`uses the name ${name} twice`) };
         else running.push(act().then(settle, (error) => errors.push(error)));
@@ -157,7 +159,7 @@ export function workflowOf<Input, Events = {}>(
       track(name, async () => {
         const [entry, stepKey] = [await perform(name, work, timeoutMs), keyOf(id, name)];
         if (undo && entry && entry.state !== 'refused') {
-          const revert = (call: Call) => undo({ ...call, stepKey, result: entry.value });
+          const revert = (call: Call) => undo({ ...call, stepKey, result: entry.value as never });
           undos.unshift(() => perform(`${name} (undo)`, revert, timeoutMs, true));
         }
         return entry;
@@ -169,9 +171,10 @@ export function workflowOf<Input, Events = {}>(
         if (entry?.state) return await queue.remove(timer).then(() => entry);
         timers.add(timer);
         await queue.add({ id, kind: 'expire', event }, { id: timer, delayMs }); // adds it only once
+        return undefined;
       });
 
-    program(run.input, { step, waitFor }).then(
+    program(run.input as Json<Input>, { step, waitFor }).then(
       () => (end ??= {}),
       (error) => (end ??= error instanceof Refusal ? { refusal: error.message } : { error }),
     );
@@ -193,7 +196,7 @@ export function workflowOf<Input, Events = {}>(
     if (!stopReason) return { state: 'done' } as const;
     for (const undo of undos) {
       const entry = await undo();
-      if (entry?.state === 'refused') return { state: 'stopped', reason: entry.value } as const;
+      if (entry?.state === 'refused') return { state: 'stopped', reason: entry.reason } as const;
     }
     return { state: 'stopped', reason: stopReason } as const;
   }

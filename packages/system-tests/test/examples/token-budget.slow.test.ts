@@ -16,8 +16,8 @@ const LIMIT = { count: 1_000, perMs: MINUTE_MS };
 
 /** Makes 40 calls in each of four processes. A tenth of the calls end in a crash, and the process then starts again. */
 async function callers(store: TestStore, call: (process: Store, cost: number) => Promise<void>): Promise<void> {
+  const start = (): TestStore => store.another({ delayMs: 20, losses: 0.05 });
   const calling = upTo(4).map(async () => {
-    const start = (): TestStore => store.another({ delayMs: 20, losses: 0.05 });
     let process = start();
     for (const _ of upTo(40)) {
       const ended = call(process, 1 + Math.floor(300 * store.random())).catch((error: unknown) => {

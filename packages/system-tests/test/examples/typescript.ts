@@ -11,7 +11,7 @@ function moduleOf(file: URL): string {
     (_, name: string) =>
       `from "${name === 'quorate' ? import.meta.resolve('@quorate/client') : moduleOf(new URL(name, file))}"`,
   );
-  return `data:text/javascript,${encodeURIComponent(`${code}//# sourceURL=${file}`)}`;
+  return `data:text/javascript,${encodeURIComponent(`${code}//# sourceURL=${file.href}`)}`;
 }
 
 /** Imports an example without the demonstration at its end. */

@@ -14,8 +14,8 @@ interface Call {
 }
 
 interface Steps {
-  step<Result>(name: string, work: (call: Call) => Result, options?: object): Promise<Awaited<Result>>;
-  waitFor(name: string, timeoutMs: number): Promise<unknown>;
+  readonly step: <Result>(name: string, work: (call: Call) => Result, options?: object) => Promise<Awaited<Result>>;
+  readonly waitFor: (name: string, timeoutMs: number) => Promise<unknown>;
 }
 
 interface Run {
@@ -200,10 +200,10 @@ test('parallel steps, a loop, long steps and a final failure end as they should'
             return await Promise.all([waitFor('reply', 100 * HOUR_MS), call('ask', { error: new Refusal('no') })]);
           case 'loop':
             for (const round of upTo(3)) await call(`round ${round}`).then(() => waitFor(`pause ${round}`, MINUTE_MS));
-            return;
+            return undefined;
           case 'one name':
             for (const _ of upTo(3)) await call('round').catch(() => {});
-            return;
+            return undefined;
           case 'long':
             return await call('render', { ms: 10 * MINUTE_MS, isAbortable: true });
           case 'cancelled':
@@ -312,16 +312,18 @@ test("a wait's timer is removed when its event comes, although the run goes on",
   assert.equal(await timer(), undefined);
 });
 
+function crashingOf(process: TestStore): Workflow {
+  return workflowOf(process, 'flow', (_, { step }) => step('crash', () => new Promise(() => process.crash())));
+}
+
 test('a step that always crashes its process fails its run', async () => {
   const store = testStore();
-  const of = (process: TestStore) =>
-    workflowOf(process, 'flow', (_, { step }) => step('crash', () => new Promise(() => process.crash())));
-  await of(store).start('a', null);
+  await crashingOf(store).start('a', null);
   for (const _ of upTo(7)) {
-    void of(store.another()).work({ onFailure() {} });
+    void crashingOf(store.another()).work({ onFailure() {} });
     await store.clock.advance(MINUTE_MS);
   }
-  const { state, reason = '' } = (await of(store).recordOf('a').get())?.status ?? {};
+  const { state, reason = '' } = (await crashingOf(store).recordOf('a').get())?.status ?? {};
   assert.match(`${state}: ${reason}`, /^failed: the process ended/);
 });
 

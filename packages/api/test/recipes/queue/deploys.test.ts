@@ -77,12 +77,14 @@ test('an attempt is not counted if it failed only because the worker was stopped
   }
 });
 
+function untilAborted(_job: unknown, { signal }: { signal: AbortSignal }): Promise<void> {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+}
+
 test('jobs still run in parallel after three long pauses of their process', async () => {
   await using store = testStore();
   const app = store.another();
   await store.queue('q').addMany([1, 2, 3, 4].map((value) => ({ value })));
-  const untilAborted = (_: unknown, { signal }: { signal: AbortSignal }): Promise<void> =>
-    new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
   void app.queue('q').work(untilAborted, { parallel: 4, onFailure() {} });
   await store.clock.advance(1_000);
   for (const _ of [1, 2, 3]) {
