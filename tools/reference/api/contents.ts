@@ -57,7 +57,15 @@ export const PAGES: readonly Page[] = [
     entry: 'client',
     sections: { 'The error class': ['StoreError', 'ErrorKind', 'Outcome'] },
   },
-  { name: 'open', entry: 'index', sections: { 'Opening a member': ['open'], 'In a bucket': ['BucketStoreOptions', 'BucketOptions'], 'Without a disk': ['openStandalone'] } },
+  {
+    name: 'open',
+    entry: 'index',
+    sections: {
+      'Opening a member': ['open'],
+      'In a bucket': ['BucketStoreOptions', 'BucketOptions'],
+      'Without a disk': ['openStandalone'],
+    },
+  },
   {
     name: 'shared',
     entry: 'index',

@@ -10,7 +10,6 @@ export interface SharedOptions
   extends Omit<
     OpenOptions,
     | 'auth'
-    | 'bucket'
     | 'clientAddress'
     | 'clientUrls'
     | 'cluster'
