@@ -130,7 +130,7 @@ test('every kind of request is retried after transient errors, including the ver
     [(bucket) => bucket.delete('a'), [...faults, reply(204)], undefined],
     [(bucket) => bucket.has('a'), [busy, busy, reply(404)], false],
     [async (bucket) => String(await bucket.get('a', 9)), [...faults, reply(200, 'whole')], 'whole'],
-    [namesIn, [cutListing, page(['1'], more('t')), cutListing, page(['1', '2'])], ['1', '2']],
+    [namesIn, [cutListing, cutListing, page(['1'], more('t')), cutListing, page(['1', '2'])], ['1', '2']],
   ];
   const policy = { ...RETRY_POLICY, retryMsMax: 1, firstContactMs: 0 };
   for (const [request, replies, expected] of requests) {
