@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { addExamples, type ClientFlags, clientCommand, parseDuration } from '../connection/client-command.js';
-import type { JobAddFlags, JobSelectionFlags } from './changes.js';
+import type { GroupParallelFlags, JobAddFlags, JobSelectionFlags } from './changes.js';
 import type { JobsFlags } from './reports.js';
 
 const STATES = ['running', 'waiting', 'delayed', 'failed', 'done'] as const;
@@ -13,6 +13,7 @@ export function addQueues(program: Command, io: CliIo): void {
   addJobChanges(queue, io);
   addRepeatChanges(queue, io);
   addQueueChanges(queue, io);
+  addGroupParallel(queue, io);
 }
 
 function integerParser(least: number): (value: string) => number {
@@ -86,7 +87,10 @@ function addJobChanges(queue: Command, io: CliIo): void {
       'job priority; higher-priority jobs start first (default: 0)',
       integerParser(-1_000_000),
     )
-    .option('--group <name>', 'job group; jobs in the same group run one at a time, in order (default: none)')
+    .option(
+      '--group <name>',
+      'job group; jobs in the same group start in order, by default one at a time (default: none)',
+    )
     .option('--attempts <number>', "maximum number of attempts (default: the worker's setting)", integerParser(1))
     .action(async (name: string, value: string, options: JobAddFlags) =>
       (await import('./changes.js')).add(io, name, value, options),
@@ -144,6 +148,23 @@ function addRepeatChanges(queue: Command, io: CliIo): void {
         (await import('./changes.js')).changeRepeat(io, change, name, id, options),
       );
   }
+}
+
+function addGroupParallel(queue: Command, io: CliIo): void {
+  const command = clientCommand(queue, 'group-parallel', 'Show or set how many jobs of a group may run at a time.')
+    .argument('<queue>')
+    .argument('[count]', 'new limit, across all workers', integerParser(1))
+    .option('--group <name>', 'group whose limit to show or set (default: all groups without a limit of their own)')
+    .option('--unset', 'remove the limit, so that the default applies again')
+    .action(async (name: string, count: number | undefined, options: GroupParallelFlags) =>
+      (await import('./changes.js')).groupParallel(io, name, count, options),
+    );
+  addExamples(
+    command,
+    'quorate queue group-parallel mail --group shop-7',
+    'quorate queue group-parallel mail 5 --group shop-7',
+    'quorate queue group-parallel mail --unset --group shop-7',
+  );
 }
 
 function addQueueChanges(queue: Command, io: CliIo): void {

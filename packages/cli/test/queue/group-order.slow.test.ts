@@ -1,8 +1,9 @@
 /** Tests that the commands which copy keys or change many jobs keep the order of a queue's groups. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { TestContext } from 'node:test';
-import { connect, type JobState } from '@quorate/client';
+import { connect, JobError, type JobState } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
 import { type Mode, testModes } from '@quorate/testkit/servers/modes';
 
@@ -79,4 +80,74 @@ testModes('an interrupted change of all jobs says how many it has changed', asyn
   assert.notEqual(code, 0);
   assert.match(err, /\d+ jobs were removed, but/);
   assert.ok((await queue.counts()).waiting > 0);
+});
+
+testModes('group-parallel shows, sets and removes the limits of groups', async (t, mode) => {
+  await using scene = await started(t, mode, 1);
+  const out = async (args: string): Promise<string> => (await scene.run(`queue group-parallel ${args}`)).out;
+  const err = async (args: string): Promise<string> => (await scene.run(`queue group-parallel ${args}`)).err;
+  assert.deepEqual([await out('q'), await out('q 2'), await out('q 5 --group g')], ['1\n', '2\n', '5\n']);
+  assert.deepEqual(JSON.parse(await out('q --group g --json')), { group: 'g', parallel: 5 });
+  assert.deepEqual([await out('q --unset --group g'), await out('q --unset')], ['2\n', '1\n']);
+  assert.match(await err('q 2 --unset'), /either a count or --unset/);
+  assert.match(await err('q 1001'), /count/);
+  assert.match(await err('misspelt 2'), /does not exist/);
+});
+
+testModes("import and undo bring a group's limit and places back, even while a worker runs", async (t, mode) => {
+  await using scene = await started(t, mode, 150);
+  const { store, queue, ids, run, listed } = scene;
+  await queue.setGroupParallel(3, { group: 'g' });
+  const starts: string[] = [];
+  void queue.work(({ id }) => Promise.reject(new JobError(`start ${starts.push(id)}`, { postponeMs: 600_000 })));
+  await waitUntil(async () => (await queue.counts()).delayed === 3, 'three jobs are postponed');
+
+  // The dispatcher would delete these reasons, because an undo writes them before their jobs.
+  const { revision } = await store.kv.deleteRange({ prefix: 'q/.queue/postponed/' });
+  const copies = [
+    ['import', (await run('export q/')).out],
+    [`undo --prefix q/ --revision ${revision} --yes`, ''],
+  ] as const;
+  for (const [argv, input] of copies) {
+    await queue.destroy();
+    assert.equal((await run(argv, input)).code, 0);
+    assert.deepEqual([await listed('delayed'), await listed('waiting')], [ids.slice(0, 3), ids.slice(3)]);
+    await queue.remove(ids[0] as string);
+    await waitUntil(async () => (await listed('delayed')).length === 3, 'the next job has taken the free place');
+    assert.deepEqual(await listed('delayed'), ids.slice(1, 4));
+  }
+  assert.deepEqual(starts, [...ids.slice(0, 4), ids[3]]);
+});
+
+testModes('an import writes about a hundred jobs in one transaction, and keeps their order', async (t, mode) => {
+  await using scene = await started(t, mode, 0);
+  const { store, run } = scene;
+  // The keys of the last queue do not show where its name ends.
+  const queues = ['a', 'b', 'b/jobs/c'].map((name) => store.queue(`all/${name}`));
+  for (let round = 0; round < 10; round++) {
+    for (const [at, queue] of queues.entries()) {
+      const job = (value: number) => ({ value, id: randomUUID(), priority: at === 1 ? value % 3 : 0 });
+      await queue.addMany(Array.from({ length: at === 2 ? 1 : 30 }, (_, value) => job(value)));
+    }
+  }
+  const order = (): Promise<unknown> =>
+    Promise.all(
+      queues.map((queue) =>
+        Readable.from(queue.jobs({ state: 'waiting' }))
+          .map(({ id }) => id)
+          .toArray(),
+      ),
+    );
+  const expected = await order();
+
+  // The second round reads the order keys that the first has written.
+  for (const _ of [1, 2]) {
+    const exported = (await run('export all/')).out;
+    const before = await store.kv.deleteRange({ prefix: 'all/' });
+    const { out, err } = await run('import', exported);
+    assert.match(out + err, new RegExp(`imported ${exported.trim().split('\n').length} keys`));
+    const commits = (await store.kv.range({ prefix: 'all/', countOnly: true })).revision - before.revision;
+    assert.ok(commits <= 40, `${commits} commits`);
+    assert.deepEqual(await order(), expected);
+  }
 });

@@ -13,7 +13,8 @@ export function delayOperations(store: BasicStore, keys: QueueKeys, id: string, 
 }
 
 /**
- * Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock.
+ * Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock
+ * or its place.
  */
 export function dequeueOperations(
   keys: QueueKeys,
@@ -21,10 +22,12 @@ export function dequeueOperations(
   { priority = 0, group }: Omit<StoredJob, 'value'>,
 ): Operation[] {
   const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
-  if (group !== undefined) operations.push(unlockGroupOperation(keys.groupPrefix(group), id));
+  if (group !== undefined) operations.push(unlockGroupOperation(keys, group, id));
   return operations;
 }
 
-export function unlockGroupOperation(groupPrefix: string, holder: string): Operation {
-  return op.txn([when.value(groupPrefix, '=', holder)], [op.delete(groupPrefix)]);
+/** Returns the operation that releases the holder's group lock, or else its place (dispatch/group-places.ts). */
+export function unlockGroupOperation(keys: QueueKeys, group: string, holder: string): Operation {
+  const lock = keys.groupPrefix(group);
+  return op.txn([when.value(lock, '=', holder)], [op.delete(lock)], [op.delete(keys.placesOf(lock) + holder)]);
 }

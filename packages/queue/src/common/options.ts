@@ -81,8 +81,8 @@ export interface JobSettings {
   /** An integer from -2,097,152 to 2,097,152. Jobs with a higher priority start first. Default: 0. */
   readonly priority?: number | undefined;
   /**
-   * The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no
-   * group.
+   * The jobs of one group run one at a time, in the order in which they were added. setGroupParallel() lets several
+   * run. At most 256 characters. Default: no group.
    */
   readonly group?: string | undefined;
   /** Maximum attempts for this job. Default: the queue's `attempts`. */

@@ -54,7 +54,7 @@ export interface QueueCounts {
   readonly workers: number;
   readonly paused: boolean;
   /**
-   * Number of waiting jobs that could start now: they are first in their groups, and the queue is not paused. In a
+   * Number of waiting jobs that could start now: they have their group's turn, and the queue is not paused. In a
    * long queue, this is a lower bound.
    */
   readonly ready: number;

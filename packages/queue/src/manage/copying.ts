@@ -3,24 +3,22 @@
  *
  * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may
  * run. Revisions order the position keys, and values order those of one revision. A copy gets new revisions, so it must
- * write them in their old order.
+ * write them in their old order. A group's places have a second prefix. A dispatcher deletes a key under either prefix
+ * if its job is missing, so a copy writes the jobs first.
  *
- * Only an import keeps the order of ungrouped jobs, and no copy that of failed ones. Jobs that come back follow those
- * that their group still has.
+ * Only an import keeps the order of ungrouped jobs (import-order.ts), and no copy that of failed ones. Jobs that come
+ * back follow those that their group still has.
  */
 import { decodeUtf8 } from '@quorate/store/arguments/values';
 import type { Operation } from '@quorate/store/backend/backend';
 import { op } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { REPEAT_IDS, unparsedJobIn } from '../common/keys.js';
-import { digestOf } from '../common/order-keys.js';
 import { register } from '../common/registry.js';
 import { limitRepeatDelay } from '../work/repeats.js';
 
 const GROUPS = '/.queue/groups/';
-const JOBS = '/jobs/';
-const PRIORITIES = '/.queue/priority/';
-const ORDERS = '/.queue/order/';
+const PLACES = '/.queue/places/';
 /** Maximum digits of a position key's value. */
 const DIGITS_MAX = 20;
 /** Length of a time in milliseconds since 1970. */
@@ -34,10 +32,11 @@ export interface CopiedKey {
   readonly modRevision?: number | undefined;
 }
 
-/** Returns the prefix of the group to which a key belongs, if any. */
+/** Returns the prefix of the group's line or places to which a key belongs, if any. */
 export function groupPrefixOf(key: Buffer | string): string | undefined {
-  const at = key.indexOf(GROUPS);
-  const end = at === -1 ? 0 : key.indexOf('/', at + GROUPS.length) + 1;
+  const infix = key.includes(GROUPS) ? GROUPS : PLACES;
+  const at = key.indexOf(infix);
+  const end = at === -1 ? 0 : key.indexOf('/', at + infix.length) + 1;
   if (end === 0) return undefined;
   return typeof key === 'string' ? key.slice(0, end) : key.toString('latin1', 0, end);
 }
@@ -58,49 +57,6 @@ export function inGroupOrder<Item>(items: readonly Item[], keyOf: (item: Item) =
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence)
     .map(({ item }) => item);
-}
-
-/** Whether the key's first revision decides when a job starts. */
-export function ranksJob({ key, value }: CopiedKey): boolean {
-  return key.includes(PRIORITIES) || key.includes(ORDERS) || (key.includes(JOBS) && unparsedJobIn(value) !== undefined);
-}
-
-/**
- * Sorts the keys that rank jobs into batches. If a copy writes them in turn, each in as many transactions as it likes,
- * the jobs start in their old order. Jobs of one revision start in the order of their ids, so a batch ends where an id
- * is lower than the one before.
- */
-export function inJobOrder<Item extends CopiedKey>(items: readonly Item[]): Item[][] {
-  const orderKeys = items.filter(({ key }) => key.includes(ORDERS));
-  const orders = new Map(orderKeys.map(({ key, modRevision }) => [modRevision, String(key).split(ORDERS)]));
-  const ranked = items
-    .filter(({ key }) => !key.includes(ORDERS))
-    .map((item) => {
-      const name = String(item.key);
-      const [queue = '', digests = ''] = orders.get(item.modRevision) ?? [];
-      const isMarker = name.includes(PRIORITIES);
-      const idAt = isMarker ? name.indexOf('/', (queue + PRIORITIES).length) + 1 : (queue + JOBS).length;
-      return { item, name, isMarker, position: digests.indexOf(digestOf(name.slice(idAt))) };
-    })
-    .toSorted(
-      (one, other) =>
-        (one.item.modRevision ?? 0) - (other.item.modRevision ?? 0) ||
-        one.position - other.position ||
-        (one.name < other.name ? -1 : 1),
-    );
-
-  // The order keys get a revision of their own, so they apply to no job, and the dispatcher deletes them.
-  const batches = [orderKeys, []];
-  const lastNames = new Map<boolean, string>();
-  for (const { item, name, isMarker } of ranked) {
-    if (name < (lastNames.get(isMarker) ?? '')) {
-      batches.push([]);
-      lastNames.clear();
-    }
-    batches.at(-1)?.push(item);
-    lastNames.set(isMarker, name);
-  }
-  return batches;
 }
 
 /**

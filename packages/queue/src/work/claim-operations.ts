@@ -57,7 +57,7 @@ export class ClaimOperations {
     const groupPrefix = keys.groupPrefix(group);
     conditions.push(when.value(groupPrefix, '=', done.claim.id), when.modRevision(groupPrefix + id, '=', modRevision));
     operations.push(op.delete(groupPrefix + id), op.delete(keys.behind(id)), op.put(groupPrefix, id));
-    return op.txn(conditions, operations, [unlockGroupOperation(groupPrefix, done.claim.id)]);
+    return op.txn(conditions, operations, [unlockGroupOperation(keys, group, done.claim.id)]);
   }
 
   finish({ claim, job, resultRecord }: DoneJob, lease: bigint, next?: ChosenJob): readonly Operation[] {

@@ -156,7 +156,13 @@ test("a queue's job groups are listed largest first, each with its first job", a
   await store.kv.put('q/.queue/groups/no line', '');
   const { rows, total } = await (await page.logIn('anna')).call('queue/groups', { name: 'q' });
   assert.deepEqual([total, rows.map(({ jobs }: Row) => jobs)], [12, [12, 11, 10, 9, 8, 7, 6, 5, 4, 3]]);
-  assert.deepEqual(rows[0], { name: 'é/%2F12', jobs: 12, first: { id: '12-00000', state: 'waiting' } });
+  assert.deepEqual(rows[0], {
+    name: 'é/%2F12',
+    jobs: 12,
+    parallel: 1,
+    places: 1,
+    first: { id: '12-00000', state: 'waiting' },
+  });
   assert.equal(await (await page.logIn('bob')).outcome('queue/groups', { name: 'q' }), '403 permission-denied');
 });
 

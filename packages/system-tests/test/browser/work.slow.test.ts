@@ -102,6 +102,37 @@ browserTest('the queue page explains that a postponed job is blocking other jobs
   assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
 });
 
+browserTest('the queue page shows the places of groups with a limit', async ({ t, store, open }) => {
+  const queue = store.queue('tenants');
+  await queue.setGroupParallel(5, { group: HTML });
+  await queue.setGroupParallel(3);
+  for (const [group, length] of Object.entries({ [HTML]: 80, globex: 2 })) {
+    await queue.addMany(Array.from({ length }, (_, value) => ({ value, group, id: `${length}-${value}` })));
+  }
+  const signal = signalOf(t);
+  const stopped = once(signal, 'abort');
+  // The second job of globex ends, so that its group has only a place, and neither a lock nor a line.
+  void queue.work(({ id }) => id === '2-1' || stopped, { parallel: 14, ttlMs, signal });
+  await waitUntil(async () => (await queue.counts()).waiting === 75 && !(await queue.get('2-1')), 'six jobs run');
+
+  const page = await open('queues?name=tenants&state=running');
+  const notice = page.locator('.notice', { hasText: '75 jobs are waiting behind the first jobs of their group.' });
+  await notice.getByText('has 80 jobs, may run 5 at a time, and its first is running').waitFor();
+  const rows = page.getByRole('table', { name: 'Largest groups' }).getByRole('row');
+  const cellsOf = async (row: number): Promise<string[]> =>
+    (await rows.nth(row).getByRole('cell').allInnerTexts()).slice(1, 3);
+  assert.deepEqual(
+    [await cellsOf(1), await cellsOf(2)],
+    [
+      ['80', '5 of 5'],
+      ['1', '1 of 3'],
+    ],
+  );
+  await assertNoMarkup(page);
+  await checkAccessibility(page);
+  await screenshot(page, 'queue-places');
+});
+
 browserTest(
   'the queue page shows why jobs are waiting',
   async ({ t, store, open }) => {

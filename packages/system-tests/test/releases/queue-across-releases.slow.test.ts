@@ -118,3 +118,53 @@ for (const server of [PREVIOUS, 'present'] as const) {
     }
   });
 }
+
+for (const server of [PREVIOUS, 'present'] as const) {
+  test(`workers of both releases share a group with a limit, and stay within it (server: ${server})`, async (t) => {
+    const programs = new Programs();
+    const cluster = await programs.cluster([server]);
+    const member = cluster.member('node1');
+    member.start();
+    await member.waitReady();
+    const [old, ours] = [await (await programs.connectOf(PREVIOUS))(member.address), await connect(member.address)];
+    t.after(async () => {
+      await Promise.all([old.close(), ours.close()]);
+      await cluster.stop();
+      programs.remove();
+    });
+    const values = Array.from({ length: 40 }, (_, value) => value);
+    await ours.queue('q').setGroupParallel(3);
+    await old.queue('q').addMany(values.map((value) => ({ value, group: 'g' })));
+
+    // A member of the previous release hands out no places, so its groups run one job at a time.
+    const expectedPeak = server === PREVIOUS ? 1 : 3;
+    const claims: [revision: number, value: number][] = [];
+    const workers = new Set<unknown>();
+    let [running, peak] = [0, 0];
+    // The old worker is at first alone, as in a deployment.
+    for (const store of [old, ours]) {
+      void store.queue<number>('q').work(
+        async ({ value, revision }, { completion }) => {
+          claims.push([revision, value]);
+          workers.add(store);
+          peak = Math.max(peak, ++running);
+          await waitUntil(() => peak >= expectedPeak, 'the group is at its limit');
+          if (value === 10) await waitUntil(async () => (await ours.queue('q').workers()).length === 2, 'both work');
+          completion.do(op.increment('commits'));
+          running -= 1;
+        },
+        { parallel: 4 },
+      );
+      await waitUntil(() => claims.length > 10, 'the old worker has started eleven jobs');
+    }
+
+    await waitUntil(async () => String((await ours.kv.get('commits'))?.value) === '40', 'all jobs are done');
+    await waitUntil(
+      async () => (await ours.kv.range({ prefix: 'q/.queue/places/g/' })).count === 0,
+      'no place is left',
+    );
+    const order = claims.toSorted(([one], [other]) => one - other).map(([, value]) => value);
+    assert.deepEqual([order, peak], [values, expectedPeak]);
+    if (server !== PREVIOUS) assert.equal(workers.size, 2);
+  });
+}

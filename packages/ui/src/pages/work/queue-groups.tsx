@@ -19,14 +19,22 @@ const COLUMNS: readonly Column<JobGroup>[] = [
   },
 ];
 
+const PLACES_COLUMN: Column<JobGroup> = {
+  title: 'Places in use',
+  kind: 'number',
+  width: 120,
+  cell: ({ places, parallel }) => `${formatNumber(places)} of ${formatNumber(parallel)}`,
+};
+
 export function Groups({ groups: { rows, total, isMore } }: { readonly groups: LargestGroups }): VNode | null {
   if (rows.length === 0) return null;
   const all = `${isMore ? 'the first ' : ''}${formatNumber(total)}`;
+  const hasLimits = rows.some(({ places, parallel }) => places > 1 || parallel > 1);
   return (
     <Section title="Largest groups" summary={total > rows.length && `${rows.length} of ${all}`}>
       <Table
         label="Largest groups"
-        columns={COLUMNS}
+        columns={hasLimits ? COLUMNS.toSpliced(2, 0, PLACES_COLUMN) : COLUMNS}
         rows={rows}
         rowKey={({ name }) => name}
         onOpen={({ name, first }) =>

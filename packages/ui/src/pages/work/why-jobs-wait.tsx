@@ -118,19 +118,21 @@ function ReadyJobs({ queue, workers }: Props): VNode | null {
 
 function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   const behind = queue.waiting - (queue.ready ?? queue.waiting);
-  const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
+  const lines = groups.filter(({ jobs, places, first }) => jobs > places && first !== undefined);
   // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes
   // progress.
   const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
   if (behind <= 0 || group?.first === undefined) return null;
 
   const { id, state, dueAt, error, waitsForParts } = group.first;
+  const hasPlaces = group.parallel > 1 || group.places > 1;
   return (
     <Notice
-      title={`${waitOf(behind, 'job')} behind the first job of ${behind === 1 ? 'its' : 'their'} group.`}
+      title={`${waitOf(behind, 'job')} behind the first ${hasPlaces ? 'jobs' : 'job'} of ${behind === 1 ? 'its' : 'their'} group.`}
       actions={<Button onClick={() => setParams({ job: id })}>Open the first job</Button>}
     >
-      The group <KeyText value={group.name} /> has {formatCount(group.jobs, 'job')}, and its first{' '}
+      The group <KeyText value={group.name} /> has {formatCount(group.jobs, 'job')}
+      {hasPlaces && `, may run ${formatNumber(group.parallel)} at a time`}, and its first{' '}
       {waitsForParts ? 'waits for its parts' : `is ${state}`}
       {dueAt !== undefined && (
         <>
