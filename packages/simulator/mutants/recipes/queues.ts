@@ -60,6 +60,18 @@ export const queues: readonly Mutant[] = [
   },
   {
     ...safety,
+    name: 'group-has-a-place-too-many',
+    planted: "queue: a dispatcher forgets that a group's lock is one of its places",
+    edits: [inQueue('dispatch/groups', 'room > 1 &&', 'room > 0 &&')],
+  },
+  {
+    ...safety,
+    name: 'next-job-does-not-wait-for-the-start',
+    planted: "queue: a group's next job gets its turn before the previous one has started",
+    edits: [inQueue('dispatch/group-places', "? 'waiting' : 'started'", "? 'started' : 'started'")],
+  },
+  {
+    ...safety,
     name: 'permit-is-taken-twice',
     planted: 'queue: a claim does not check that its permit of the rate limit is free',
     edits: [inQueue('work/claim-operations', 'conditions.push(when.absent(permitKey))', '')],

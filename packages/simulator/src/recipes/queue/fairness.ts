@@ -16,6 +16,8 @@ const SLACK_PER_SLOT = 6;
 const DISPATCH_ALLOWANCE_MS = 1_000;
 const IDLE_SLOT_MS_MAX = 5_000;
 
+type FairnessOptions = Pick<LedgerOptions, 'nowMs' | 'rateLimit' | 'groupParallel'>;
+
 interface JobWait {
   readonly revision: number;
   readonly sinceMs: number;
@@ -29,12 +31,12 @@ export class FairnessChecker {
   /** Virtual time from which the rules hold. */
   enforceFromMs: number = Number.POSITIVE_INFINITY;
   readonly #ledger: JobLedger;
-  readonly #options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>;
+  readonly #options: FairnessOptions;
   readonly #keys = new Map<string, KeyValue>();
   #waits = new Map<JobRecord, JobWait>();
   #freeSinceMs: number | undefined;
 
-  constructor(ledger: JobLedger, options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>) {
+  constructor(ledger: JobLedger, options: FairnessOptions) {
     this.#ledger = ledger;
     this.#options = options;
   }
@@ -89,12 +91,13 @@ export class FairnessChecker {
 
   #readyJobs(): readonly JobRecord[] {
     const { queued } = this.#ledger;
-    return queued.filter(
-      (job) =>
-        !this.#keys.has(KEYS.of('claims', job.id)) &&
-        !this.#keys.has(KEYS.of('delays', job.id)) &&
-        (job.group === undefined || queued.find(({ group }) => group === job.group) === job),
-    );
+    const isHeld = ({ id }: JobRecord): boolean =>
+      this.#keys.has(KEYS.of('claims', id)) || this.#keys.has(KEYS.of('delays', id));
+    const hasTurn = (job: JobRecord): boolean => {
+      const earlier = queued.slice(0, queued.indexOf(job)).filter(({ group }) => group === job.group);
+      return earlier.length < this.#options.groupParallel && earlier.every(isHeld);
+    };
+    return queued.filter((job) => !isHeld(job) && (job.group === undefined || hasTurn(job)));
   }
 
   /**

@@ -2,11 +2,21 @@
  * The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. Some runs
  * instead have two workers, for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
  *
- * The seed decides on groups, a rate limit, kept results, the size of pages, and whether a few workers have their own
- * dispatchers. A handler obeys its signal or outlasts close(). Fairness is checked from eight seconds after the last
- * fault or crash, when a quiet tenant adds its jobs.
+ * The seed decides on groups and their limit, removals, a rate limit, kept results, the size of pages, and whether a
+ * few workers have their own dispatchers. A handler obeys its signal or outlasts close(). Fairness is checked from
+ * eight seconds after the last fault or crash, when a quiet tenant adds its jobs.
  */
-import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
+import {
+  type Job,
+  JobError,
+  type JobHandler,
+  type NewJob,
+  op,
+  type QueueOptions,
+  type Store,
+  when,
+} from '@quorate/api';
+import { removeJob } from '@quorate/queue/internal';
 import { retryUntilAborted } from '@quorate/recipes/internal';
 import { pause } from '@quorate/store/common';
 import { require } from '../../checks/violation.js';
@@ -44,6 +54,9 @@ class WorkerFleet implements RecipeWorkload {
   readonly #env: ProgramEnvironment;
   readonly #options: QueueOptions<Task>;
   readonly #groups: readonly (string | undefined)[];
+  readonly #groupParallel: number;
+  /** The revisions of the claims whose handlers have begun. */
+  readonly #handledClaims = new Set<number>();
   readonly #ledger: JobLedger;
   readonly #fairness: FairnessChecker;
   readonly #dispatchers: SimulatedDispatchers;
@@ -70,9 +83,11 @@ class WorkerFleet implements RecipeWorkload {
     this.#env = env;
     this.#options = { ...rules, retryAfterMs: pick([0, 300]), ...pick([{}, { keepDoneMs: 3_600_000 }]) };
     this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
-    this.#ledger = new JobLedger({ ...rules, nowMs, mayHaveCrashed });
+    const groupParallel = pick([1, 1, 2, 3]);
+    this.#groupParallel = groupParallel;
+    this.#ledger = new JobLedger({ ...rules, groupParallel, nowMs, mayHaveCrashed });
     this.#dispatchers = new SimulatedDispatchers(env);
-    this.#fairness = new FairnessChecker(this.#ledger, { ...limit, nowMs });
+    this.#fairness = new FairnessChecker(this.#ledger, { ...limit, groupParallel, nowMs });
 
     env.onCommit((events, keyTimeMs) => {
       this.#ledger.observe(events, keyTimeMs);
@@ -84,6 +99,7 @@ class WorkerFleet implements RecipeWorkload {
     this.#producers = this.#hasTenants ? 1 : PRODUCERS;
     if (this.#hasTenants) this.#produceForTenants(env.spawn()).catch(fail);
     else for (let i = 0; i < PRODUCERS; i += 1) this.#produce(env.spawn()).catch(fail);
+    if (!this.#hasTenants && pick([true, false])) this.#removeSome(env.spawn()).catch(fail);
     this.#deployAndDrain(env.spawn()).catch(fail);
   }
 
@@ -129,7 +145,7 @@ class WorkerFleet implements RecipeWorkload {
 
     const faultsEndedMs = env.nowMs();
     if (!this.#hasTenants) this.#fairness.enforceFromMs = faultsEndedMs + SETTLING_MS;
-    while (this.#producers > 0 || ledger.queued.length > 0) {
+    while (this.#producers > 0 || ledger.queued.length > 0 || ledger.hasGroupKeys) {
       require(env.nowMs() - Math.max(faultsEndedMs, ledger.lastProgressMs) < STUCK_MS, 'job stuck', () =>
         `${this.#producers} producers and jobs [${ledger.queued.map(({ id }) => id).join()}] are stuck after ${STUCK_MS} ms`);
       this.#fairness.checkSlots();
@@ -140,18 +156,44 @@ class WorkerFleet implements RecipeWorkload {
     for (const stop of this.#stopFunctions.values()) stop();
   }
 
+  /**
+   * Removes jobs during fault injection. A worker that never got the response to its claim would keep the job's group
+   * waiting for ten minutes, so a claimed job is removed only once its handler has begun.
+   */
+  async #removeSome(store: Store): Promise<void> {
+    const env = this.#env;
+    while (!env.isOver) {
+      await env.sleep(store, env.random() * 1_000);
+      const { queued } = this.#ledger;
+      if (queued.length === 0) continue;
+
+      const record = env.pick(queued.slice(0, 6));
+      const handled = this.#handledClaims.has(record.claim?.revision ?? 0) ? record.claim?.revision : undefined;
+      const guard = when.createRevision(KEYS.of('claims', record.id), '<', (handled ?? 0) + 1);
+      record.mayBeRemoved = true;
+      await retryUntilAborted(store, store.closed, () => removeJob(store, KEYS, record.id, () => ({}), [guard]));
+    }
+  }
+
+  async #limitGroups(store: Store): Promise<void> {
+    if (this.#groupParallel === 1) return;
+    await retryUntilAborted(store, store.closed, () => store.queue(KEYS.name).setGroupParallel(this.#groupParallel));
+  }
+
   async #produce(store: Store): Promise<void> {
     const env = this.#env;
     const work = store.queue(KEYS.name, this.#options);
     const awaitEnd = async (id: string): Promise<void> => {
       const found = await work.finished(id);
-      const { state, claim } = this.#ledger.recordOf(id);
-      const isKept = state !== 'done' || this.#options.keepDoneMs !== undefined;
+      const { state, claim, mayBeRemoved } = this.#ledger.recordOf(id);
+      const isKept = state === 'done' ? this.#options.keepDoneMs !== undefined : state !== 'removed';
       const isRight = found?.state === state && found.result === (state === 'done' ? claim?.revision : undefined);
-      require(isKept ? isRight : found === undefined, 'one completion', () =>
+      // A removal that comes after the job's end deletes its record.
+      require(found === undefined ? !isKept || mayBeRemoved === true : isKept && isRight, 'one completion', () =>
         `job ${id} is ${state} (claimed at revision ${claim?.revision}), but finished() returned ${JSON.stringify(found)}`);
     };
 
+    await this.#limitGroups(store);
     let awaited: Promise<void> | undefined;
     while (!env.isOver && this.#jobs < JOBS_MAX) {
       await env.sleep(store, env.random() * 1_500);
@@ -176,6 +218,7 @@ class WorkerFleet implements RecipeWorkload {
       }
     };
 
+    await this.#limitGroups(store);
     await add([...CRASHING_JOBS, ...NOISY_TENANT_JOBS]);
     await ended(CRASHING_JOBS);
 
@@ -216,6 +259,7 @@ class WorkerFleet implements RecipeWorkload {
     const { failedClaims: spent, returnedClaims: returned } = this.#ledger.recordOf(id);
     const holders = this.#holders.get(id) ?? new HolderLimitChecker('one claim', 1);
     this.#holders.set(id, holders);
+    this.#handledClaims.add(revision);
 
     if (task.vice === 'crashes its worker') {
       env.kill(store);

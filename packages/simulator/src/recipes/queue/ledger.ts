@@ -1,11 +1,12 @@
 /**
  * Checks a queue by the revisions that the cluster commits, and by what the handlers have done. The rules, by name:
  *
- *   job lost        a job leaves the queue only after its handler has returned, or after its last attempt [J1]
+ *   job lost        a job leaves the queue only after its handler has returned, after its last attempt, or by a
+ *                   removal [J1]
  *   job stuck       every job ends once the faults have stopped, and leaves no marker key behind [J2]
  *   one claim       only a queued job without a claim or a delay is claimed [J3]
  *   one completion  a job is added once, and its completion commits once: with its deletion, for its latest claim [J4]
- *   group           only the oldest job of a group is claimed [J5]
+ *   group           a group's jobs are claimed in order, and only its oldest ones, up to its limit [J5]
  *   rate limit      no period has more claims than the limit allows [J6]
  *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (disruptions.ts)
  *                   [J7]
@@ -25,6 +26,8 @@ export const EFFECTS_PREFIX = 'effects/';
 export interface LedgerOptions {
   readonly attempts: number;
   readonly rateLimit?: { readonly count: number; readonly perMs: number };
+  /** The limit of every group. */
+  readonly groupParallel: number;
   nowMs(): number;
   mayHaveCrashed(process: string, claimedMs: number): boolean;
 }
@@ -33,7 +36,11 @@ export interface JobRecord {
   readonly id: string;
   readonly group: string | undefined;
   readonly priority: number;
-  state: 'queued' | 'done' | 'failed';
+  state: 'queued' | 'done' | 'failed' | 'removed';
+  /** True once an operator has asked to remove the job. */
+  mayBeRemoved?: true;
+  /** True once the job has had a claim or a delay, so that a later job of its group may start. */
+  mayBePassed?: true;
   /** The latest claim, which may have ended. */
   claim?: { readonly revision: number; readonly process: string; readonly atMs: number };
   /** The revisions of the claims that may count as attempts. */
@@ -64,6 +71,14 @@ export class JobLedger {
     return [...this.#records.values()].filter(({ state }) => state === 'queued');
   }
 
+  /** Whether a group's lock or one of its places is taken. The key of the limit does not count. */
+  get hasGroupKeys(): boolean {
+    const prefixes = [KEYS.groups, KEYS.places];
+    return [...this.#modRevisions.keys()].some(
+      (key) => key !== KEYS.places && prefixes.some((one) => key.startsWith(one)),
+    );
+  }
+
   recordOf(id: string): JobRecord {
     const record = this.#records.get(id);
     require(record !== undefined, 'job lost', () => `job ${id} was never stored`);
@@ -84,6 +99,7 @@ export class JobLedger {
     each('put', KEYS.of('jobs', ''), (id, found) =>
       found.version === 1 ? this.#onJobAdded(id, found) : this.#checkAttemptCount(id, found),
     );
+    each('put', KEYS.of('delays', ''), (id) => (this.recordOf(id).mayBePassed = true));
     each('put', KEYS.of('failed', ''), (id, found) => this.#checkAttemptCount(id, found));
     each('put', EFFECTS_PREFIX, (id, found) => this.#checkCompletion(id, found));
     each('delete', KEYS.of('jobs', ''), (id, found) => this.#onJobDeleted(id, found));
@@ -97,7 +113,8 @@ export class JobLedger {
   /** Checks the final state, in which every job has ended. */
   verify(state: StateMachine): void {
     for (const { name } of entriesOf(state, KEYS.prefix)) {
-      const mayStay = /^(done|failed|\.queue\/(workers|remembered|permits|results|clearing))\//.test(name);
+      const mayStay =
+        /^(done|failed|\.queue\/(workers|remembered|permits|results|clearing))\/|^\.queue\/places\/$/.test(name);
       require(mayStay, 'job stuck', () => `key ${name} still exists after its job finished`);
     }
   }
@@ -131,6 +148,11 @@ export class JobLedger {
     const isWritten = (key: string): boolean => this.#modRevisions.get(key) === modRevision;
 
     this.lastProgressMs = this.#options.nowMs();
+    if (record.mayBeRemoved && !isWritten(KEYS.of('failed', id)) && !isWritten(KEYS.of('done', id))) {
+      record.state = 'removed';
+      return;
+    }
+
     record.state = isWritten(KEYS.of('failed', id)) ? 'failed' : 'done';
     if (record.state === 'failed') {
       require(spent.size >= this.#options.attempts, 'job lost', () =>
@@ -161,13 +183,17 @@ export class JobLedger {
     const was = version > 1 ? 'claimed' : this.#modRevisions.has(KEYS.of('delays', id)) ? 'delayed' : state;
     require(was === 'queued', 'one claim', () => `job ${id} was claimed while it was ${was}`);
     record.claim = { revision: modRevision, process: new TextDecoder().decode(value), atMs: this.#options.nowMs() };
+    record.mayBePassed = true;
     if (group === undefined) return;
-    const others = [...this.#records.values()].filter((other) => other.group === group && other !== record);
-    const running = others.find((other) => this.#modRevisions.has(KEYS.of('claims', other.id)));
-    require(running === undefined, 'group', () =>
-      `jobs ${running?.id} and ${id} in group ${group} are claimed at the same time`);
-    const first = this.queued.find((other) => other.group === group);
-    require(first === record, 'group', () => `job ${id} overtook job ${first?.id} in group ${group}`);
+
+    const { groupParallel } = this.#options;
+    const line = this.queued.filter((other) => other.group === group);
+    const running = line.filter((other) => this.#modRevisions.has(KEYS.of('claims', other.id)));
+    require(running.length <= groupParallel, 'group', () =>
+      `jobs [${running.map((other) => other.id).join()}] in group ${group} are claimed at the same time`);
+    const earlier = line.slice(0, line.indexOf(record));
+    const overtaken = earlier.length < groupParallel ? earlier.find((other) => !other.mayBePassed) : earlier[0];
+    require(overtaken === undefined, 'group', () => `job ${id} overtook job ${overtaken?.id} in group ${group}`);
   }
 
   #checkRateLimit(keyTimeMs: number): void {
