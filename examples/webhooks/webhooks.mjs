@@ -5,7 +5,6 @@ const RUNNING_PER_TENANT = 4;
 const ATTEMPTS = 30;
 const HOUR_MS = 3_600_000;
 const HTTP_WITHOUT_LOGIN = /^https?:\/\/[^/@]+\//;
-const GONE = new JobError('HTTP 410', { retry: false });
 
 const hash = (...parts) => createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 
@@ -26,22 +25,27 @@ async function httpPost(url, event, signal, id) {
     signal,
   });
   await body?.cancel();
-  if (status === 410) throw GONE;
   if (status === 429) {
     throw new JobError('HTTP 429', { postponeMs: pauseMsOf(headers.get('retry-after')) });
   }
-  if (!ok) throw new JobError(`HTTP ${status}`, { retry: ![400, 413, 422].includes(status) });
+  if (!ok) throw new JobError(`HTTP ${status}`, { retry: ![400, 410, 413, 422].includes(status) });
 }
 
 /** @param {import('quorate').Store} store */
 export function webhooksOf(store) {
   const queue = store.queue('webhooks', {
-    timeoutMs: 10_000,
     attempts: ATTEMPTS,
     retryAfterMaxMs: HOUR_MS,
     keepFailedMs: 7 * 24 * HOUR_MS,
   });
-  const loads = new Map(); // the tenants that have jobs running in this process
+  // One job for each attempt of a webhook, in the group of its tenant.
+  const requests = store.queue('webhooks/requests', {
+    timeoutMs: 10_000,
+    attempts: 1,
+    rememberMs: 0,
+    keepDoneMs: HOUR_MS,
+    keepFailedMs: HOUR_MS,
+  });
 
   /** @param {string} eventId */
   async function send(tenant, url, event, eventId = randomUUID()) {
@@ -50,36 +54,42 @@ export function webhooksOf(store) {
     return await queue.add({ tenant, url, event }, { group, id: hash(group, eventId) });
   }
 
-  async function withinCap(tenant, work) {
-    const load = loads.get(tenant) ?? { running: 0 };
-    if (load.running >= RUNNING_PER_TENANT) {
-      // The pause is short while the tenant's jobs keep starting, and grows while they hang.
-      const pauseMs = Math.min(1_000 + 2 * (store.clock.nowMs() - load.lastStartMs), 20_000);
-      const postponeMs = Math.round(pauseMs * (0.5 + store.random()));
-      throw new JobError(`${tenant} is at its cap`, { postponeMs });
+  async function attempt(job, { signal }) {
+    const { id, value, group } = job;
+    if (await store.kv.get(`webhooks/disabled/${group}`, { signal })) {
+      throw new JobError('the endpoint is disabled', { retry: false });
     }
-    load.running += 1;
-    load.lastStartMs = store.clock.nowMs();
-    loads.set(tenant, load);
-    await work().finally(() => {
-      load.running -= 1;
-      if (load.running === 0) loads.delete(tenant);
-    });
+    // The request exists already if this webhook's previous worker has stopped or died.
+    if (!(await requests.get(id))) await requests.add(value, { id, group: value.tenant });
+    const request = await requests.finished(id, { signal });
+    await requests.remove(id);
+
+    if (request?.state !== 'done') throw new Error(request?.error ?? 'the request has no result');
+    const refusal = /** @type {{ message: string, options: object } | null} */ (request.result);
+    if (refusal) throw new JobError(refusal.message, refusal.options);
   }
 
-  function deliver(post = httpPost) {
-    const handle = (job, { signal }) =>
-      withinCap(job.value.tenant, async () => {
-        if (await store.kv.get(`webhooks/disabled/${job.group}`, { signal })) {
-          throw new JobError('the endpoint is disabled', { retry: false });
-        }
-        await post(job.value.url, job.value.event, signal, job.id);
-      });
-    return queue.work(handle, { parallel: 32, onFailure: disableIfGone });
+  async function deliver(post = httpPost) {
+    const request = async ({ id, value }, { signal }) => {
+      try {
+        await post(value.url, value.event, signal, id);
+        return null;
+      } catch (error) {
+        if (!(error instanceof JobError)) throw error;
+        // The webhook waits or fails, and not the request, which would keep its tenant's place.
+        const { message, retry, retryAfterMs, postponeMs } = error;
+        return { message, options: { retry, retryAfterMs, postponeMs } };
+      }
+    };
+    await requests.setGroupParallel(RUNNING_PER_TENANT);
+    await Promise.all([
+      requests.work(request, { parallel: 32, onFailure() {} }),
+      queue.work(attempt, { parallel: 10_000, onFailure: disableIfGone }), // these only wait
+    ]);
   }
 
   async function disableIfGone(error, job) {
-    if (error === GONE || job.attempt >= ATTEMPTS) {
+    if (error.message === 'HTTP 410' || job.attempt >= ATTEMPTS) {
       await store.kv.put(`webhooks/disabled/${job.group}`, job.value.url);
     }
   }

@@ -70,11 +70,9 @@ async function outage(t: TestContext, worker: Example) {
   const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
   const sentMs: number[] = [];
   const waitsMs = upTo(600).fill(Number.POSITIVE_INFINITY);
-  let [isHanging, postponements] = [true, 0];
+  let isHanging = true;
   await sendToAll('hanging', 200, 5);
-  void (async () => {
-    for await (const _ of store.watch({ prefix: 'webhooks/.queue/postponed/', noDelete: true })) postponements += 1;
-  })();
+  const before = await store.kv.range({ countOnly: true });
   void worker.webhooksOf(store.another({ delayMs: 2 })).deliver(async (url, event, signal) => {
     if (!url.startsWith('hanging')) waitsMs[event] = store.clock.nowMs() - (sentMs[event] ?? 0);
     else if (isHanging) await hang(signal);
@@ -88,35 +86,38 @@ async function outage(t: TestContext, worker: Example) {
     await store.clock.advance(200);
   }
   const p99Ms = waitsMs.toSorted((one, other) => one - other)[0.99 * waitsMs.length - 1] ?? Number.NaN;
-  t.diagnostic(`p99 wait ${Math.round(p99Ms)} ms, ${postponements} postponements`);
+  const writes = (await store.kv.range({ countOnly: true })).revision - before.revision;
+  t.diagnostic(`p99 wait ${Math.round(p99Ms)} ms, ${writes} writes`);
   isHanging = false;
-  return { store, p99Ms, postponements, sent, delivered };
+  return { store, p99Ms, writes, sent, delivered };
 }
 
 test('a tenant with unresponsive endpoints does not block other tenants', async (t) => {
-  const { store, p99Ms, postponements, sent, delivered } = await outage(t, example);
+  const { store, p99Ms, writes, sent, delivered } = await outage(t, example);
   assert.ok(p99Ms < 1_000, `the p99 wait is ${p99Ms} ms`);
-  assert.ok(postponements < 4_000, `${postponements} postponements`);
+  assert.ok(writes < 8_000, `${writes} writes`);
   await store.clock.advance(2 * MINUTE_MS);
   assert.deepEqual(delivered, sent);
 });
 
 test('a tenant with unresponsive endpoints blocks other tenants if there is no per-tenant limit', async (t) => {
-  const uncapped = await imported<Example>(FILE, (text) => text.replace(/(RUNNING_PER_TENANT =) \d+/, '$1 Infinity'));
+  const uncapped = await imported<Example>(FILE, (text) => text.replace(/(RUNNING_PER_TENANT =) \d+/, '$1 1_000'));
   const { p99Ms } = await outage(t, uncapped);
-  assert.ok(p99Ms > MINUTE_MS, `the p99 wait is ${p99Ms} ms`);
+  // The hanging requests fill every slot, and each frees its slot only at its time limit of ten seconds.
+  assert.ok(p99Ms > 5_000, `the p99 wait is ${p99Ms} ms`);
 });
 
-test('a resumed queue delivers its backlog promptly without exceeding the concurrency limit', async () => {
+test('a resumed queue delivers its backlog promptly without exceeding the limit of all workers', async () => {
   const store = testStore({ seed: SEED });
   const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
   let [running, most] = [0, 0];
-  void webhooks.deliver(async (url, event) => {
+  const post: Post = async (url, event) => {
     most = Math.max(most, ++running);
     await sleep(store, 100);
     running -= 1;
     delivered.add(url, event);
-  });
+  };
+  for (const worker of [store, store.another()]) void example.webhooksOf(worker).deliver(post);
   await webhooks.queue.pause();
   await sendToAll('acme', 20, 10);
   await store.clock.advance(5 * MINUTE_MS);
@@ -124,6 +125,15 @@ test('a resumed queue delivers its backlog promptly without exceeding the concur
   await webhooks.queue.resume();
   await store.clock.advance(15_000);
   assert.deepEqual([delivered, most], [sent, 4]);
+});
+
+test("endpoints that wait for a retry do not hold up their tenant's other endpoints", async () => {
+  const store = testStore({ seed: SEED });
+  const { webhooks, delivered, sendToAll } = serviceAt(store);
+  await sendToAll('acme', 9, 2);
+  void webhooks.deliver(async (url, event) => (url === 'acme/8' ? delivered.add(url, event) : assert.fail('down')));
+  await store.clock.advance(1_000);
+  assert.deepEqual([...delivered], [['acme/8', [0, 1]]]);
 });
 
 test("a crashed worker's webhooks are delivered in order by another worker", async () => {
