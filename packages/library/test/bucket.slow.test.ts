@@ -52,7 +52,8 @@ async function siteOf(t: TestContext) {
 
 describe('a store in a bucket', { concurrency: true }, () => {
   it('a server refuses the settings that cannot work with it, but not the defaults of the image', () => {
-    assert.equal(parse({ QUORATE_BUCKET: URL, ...IMAGE }).ok, true);
+    const inImage = parse({ QUORATE_BUCKET: URL, ...IMAGE });
+    assert.equal(inImage.ok && inImage.config.raftNodeId, 'default');
     const cases = {
       QUORATE_DATA_DIR: './data',
       QUORATE_BACKUP_URL: URL,

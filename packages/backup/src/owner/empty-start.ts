@@ -8,7 +8,13 @@ import type { Archive } from '../format/archive.js';
 import { hasStopped } from '../format/owner-notes.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
 import { isFinished, listFullBackups } from '../read/full-backups.js';
-import { findReplaced, type Generations, nextGeneration, readGenerations } from '../read/generations.js';
+import {
+  findReplaced,
+  type Generations,
+  generationInId,
+  nextGeneration,
+  readGenerations,
+} from '../read/generations.js';
 import { hasData } from '../read/lineage.js';
 import { checkRestorable } from '../read/restorable.js';
 import { hasGrown, isBackupGrowing, recordLatestRestore } from '../rebuild/live-cluster-guard.js';
@@ -42,7 +48,7 @@ interface Listing {
 }
 
 export class EmptyStart {
-  /** The id that the new cluster's timeline must get, once take() has succeeded. Undefined if any will do. */
+  /** The id that the new cluster's timeline must get, once take() has succeeded. */
   timeline: string | undefined;
   readonly #options: EmptyStartOptions;
   #hasCheckedKey = false;
@@ -172,7 +178,6 @@ export class EmptyStart {
     const unmarked = catalog.timelines.filter((one) => one.successors.length === 0 || skipped.includes(one));
     const formerIds = [rebuilt?.clusterId ?? [], unmarked.flatMap(({ record }) => record?.clusterId ?? [])].flat();
     if (!(await claim.take(own, { formerIds, needsNote: isInBucket, isUnchanged }))) return false;
-    if (rebuilt === undefined && !isInBucket) return true;
 
     const next = nextGeneration(archive, generations);
     this.timeline = next.id;
@@ -182,9 +187,13 @@ export class EmptyStart {
   }
 }
 
-/** Whether the timeline is of a very first start that has uploaded nothing that could be restored. */
-function isAbandonedStart({ record, lastIndex, notes }: Timeline): boolean {
-  return record !== undefined && record.parent === undefined && lastIndex === 0 && notes.ends.length === 0;
+/**
+ * Whether the timeline is of a very first start that has uploaded nothing that could be restored. A store that had data
+ * before its backup began does not count, because an empty store must not replace it.
+ */
+function isAbandonedStart({ id, record, lastIndex, notes }: Timeline): boolean {
+  if (record === undefined || record.parent !== undefined || lastIndex > 0 || notes.ends.length > 0) return false;
+  return generationInId(id) !== undefined || record.revision <= 1;
 }
 
 /** Whether a cluster has run since the last restore, and has uploaded nothing. */

@@ -1,11 +1,12 @@
 /** Tests deployments that go wrong, for both ways to keep a store in a bucket. Most wait out a silence, side by side. */
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberStore } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import type { S3Request } from '@quorate/testkit/servers/s3-front';
-import { OWNER_TIMES } from '../../src/index.js';
+import { OWNER_TIMES, openArchive, planPrune, readCatalog } from '../../src/index.js';
 import { Host, isLogFile, isManifest, TAKEOVER } from './host.js';
 
 const isQuestion = ({ method, name }: S3Request): boolean => method === 'PUT' && name.endsWith('.asked');
@@ -48,7 +49,23 @@ describe('deployments', { concurrency: true }, () => {
       const first = await host.start(kind, (request) => (isManifest(request) ? 'hang' : undefined));
       await first.sends(isManifest);
       await first.crash();
-      assert.deepEqual([await host.deploy(kind), await host.deploy(kind)], [1, 2]);
+      const next = await host.start(kind);
+      assert.equal(await next.sell(), 1);
+      // A restore by command would take the abandoned timeline for another cluster's.
+      await waitUntil(() => host.timelines.length === 1, 'the abandoned timeline is deleted');
+      await next.close();
+      assert.equal(await host.deploy(kind), 2);
+    });
+
+    it(`${kind}: no empty store replaces one that had data before its first full backup was interrupted`, async (t) => {
+      const host = new Host(t);
+      const dir = path.join(host.root, 'lasting');
+      await host.deploy('backup', { dir, backup: undefined, restore: undefined });
+      const first = await host.start('backup', (request) => (isManifest(request) ? 'hang' : undefined), { dir });
+      await first.sends(isManifest);
+      await (await first.opening).close({ timeoutMs: 0 });
+      await assert.rejects(host.deploy(kind), /has no full backup/);
+      assert.equal(await host.deploy('backup', { dir }), 2);
     });
 
     it(`${kind}: an outage of the bucket does not count as the owner's silence`, async (t) => {
@@ -147,6 +164,20 @@ describe('deployments', { concurrency: true }, () => {
       assert.ok(perSecond < 2, `${perSecond} requests a second`);
     });
   }
+
+  it("backup: prune deletes an early crash's empty timeline with its parent", async (t) => {
+    const host = new Host(t);
+    await host.deploy('backup');
+    const early = await host.start('backup', (request) => (isManifest(request) ? 'hang' : undefined));
+    await early.sends(isManifest);
+    await early.crash();
+    await host.deploy('backup');
+
+    const archive = await openArchive((await host.link()).bucket);
+    const catalog = await readCatalog(archive);
+    const pruned = await planPrune(archive, catalog, { nowMs: Date.now() + 8 * 86_400_000, keepMs: 60_000 });
+    assert.deepEqual([catalog.timelines.length, pruned.length], [3, 2]);
+  });
 
   it('backup: close() waits out 503s, if the store began by a restore', async (t) => {
     const host = new Host(t);

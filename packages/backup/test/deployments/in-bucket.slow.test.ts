@@ -42,6 +42,7 @@ describe('a store in a bucket', { concurrency: true }, () => {
       tx.put('order', 'placed');
       tx.do(await old.queue('mail').prepare('confirm'));
     });
+    await assert.rejects(old.cluster.add({ peerUrls: ['http://localhost:1'], isLearner: true }), /has one member/);
     const token = await old.lock('export', (lock) => lock.revision);
     await old.close();
 

@@ -23,7 +23,7 @@ export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md
 
 export const FREE_SPACE_REMEDY = 'run `quorate del --prefix PREFIX` and then `quorate compact`';
 export const NO_PEER_PORT_MESSAGE =
-  'this member runs alone, without a peer port: restart it with --peer-listen and --bootstrap-expect 1 before another member joins';
+  'this member runs alone, without a peer port: restart it with --peer-listen and --bootstrap-expect 1 before another member joins. A store in a bucket must first move to a directory';
 export const QUOTA_REMEDY: string = `${FREE_SPACE_REMEDY}, or raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)`;
 
 /** Returns one problem for each alarm that any of the members knows. */

@@ -199,12 +199,18 @@ function derive(
   warnings: string[],
 ): Partial<Config> {
   const config = values as Partial<Config>;
-  const fill = (key: 'advertiseAddress' | 'raftAdvertiseAddress', value: string, origin: string): void => {
+  const fill = (
+    key: 'advertiseAddress' | 'raftAdvertiseAddress' | 'raftNodeId',
+    value: string,
+    origin: string,
+  ): void => {
     values[key] = value;
     const index = entries.findIndex((entry) => entry.key === key);
     const entry = entries[index];
     if (entry !== undefined) entries[index] = { ...entry, value: value === '' ? undefined : value, origin };
   };
+
+  if (config.bucket !== undefined && config.raftNodeId === undefined) fill('raftNodeId', 'default', 'default');
 
   const server = config.serverAddress === undefined ? undefined : parseAddress(config.serverAddress);
   if (server !== undefined && config.advertiseAddress === undefined && 'advertiseAddress' in values) {
