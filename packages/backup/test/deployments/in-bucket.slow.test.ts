@@ -111,6 +111,8 @@ describe('a store in a bucket', { concurrency: true }, () => {
     const puts = await Promise.all(Array.from({ length: 20 }, (_, at) => store.kv.put(`key/${at}`, '')));
     await sleep(2_000);
     const time = new Date().toISOString();
+    // A restore includes the writes of the millisecond that it names.
+    await sleep(5);
     await store.kv.put('mistake', '');
     await store.close();
 
@@ -123,7 +125,9 @@ describe('a store in a bucket', { concurrency: true }, () => {
 
     const dir = path.join(host.root, 'restored');
     assert.equal((await quorate(['backup', 'restore', '--at', time, '--data-dir', dir], env)).code, 0);
-    await (await host.start('backup', undefined, { dir })).close();
+    const restored = await host.start('backup', undefined, { dir });
+    assert.equal(await (await restored.opening).kv.get('mistake'), undefined);
+    await restored.close();
     const back = await (await host.start('bucket')).opening;
     assert.deepEqual([(await back.kv.range({ prefix: 'key/' })).count, await back.kv.get('mistake')], [20, undefined]);
   });
