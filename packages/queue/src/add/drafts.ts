@@ -5,6 +5,7 @@ import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { invalid, isTooLarge, StoreError, withDetail } from '@quorate/store/common/errors';
 import { onSuccess } from '@quorate/store/writes/commit-hooks';
+import { withoutMarkerKey } from '@quorate/store/writes/once-markers';
 import { refusal } from '@quorate/store/writes/refused-keys';
 import { delayOperations } from '../common/job-operations.js';
 import { PARTS_MAX, type PartLink, type QueueKeys, type StoredJob } from '../common/keys.js';
@@ -97,7 +98,9 @@ function prepareOne(store: BasicStore, draft: JobDraft, parent: PartLink | undef
 
   // A parent with a delay of its own begins to wait for its parts when that delay has ended.
   const delay = delayMs === 0 && job.parts ? [waitOperation(keys, id)] : delayOperations(store, keys, id, delayMs);
-  return { id, token, priority, success: [...enqueueOperations(store, keys, id, json, job), ...delay] };
+  // When a write with `once` is repeated, the job's delay may have passed.
+  const success = [...enqueueOperations(store, keys, id, json, job), ...delay.map(withoutMarkerKey)];
+  return { id, token, priority, success };
 }
 
 /** Lists the parts of a job and theirs, each before its parent. */

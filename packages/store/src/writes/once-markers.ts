@@ -26,14 +26,20 @@ const PREFIX = 'quorate/once/';
 /** A key, or the start and the end of a range. */
 type ChangedRange = readonly Uint8Array[];
 
-const substituteKeys = new WeakMap<Operation, ChangedRange>();
+const substituteKeys = new WeakMap<Operation, readonly ChangedRange[]>();
 
 /**
  * Uses `key` instead of the operation's keys in the name of its `once` marker. A retry would not find a marker named
  * after random keys.
  */
 export function withMarkerKey(key: string, operation: Operation): Operation {
-  substituteKeys.set(operation, [octets(key)]);
+  substituteKeys.set(operation, [[octets(key)]]);
+  return operation;
+}
+
+/** Leaves an operation that a retry may lack out of the name of its write's `once` marker. */
+export function withoutMarkerKey(operation: Operation): Operation {
+  substituteKeys.set(operation, []);
   return operation;
 }
 
@@ -129,11 +135,11 @@ export function spansChangedBy(operations: readonly Operation[]): readonly KeySp
 /** Returns the keys and ranges that the operations may change, in any branch. */
 export function changedBy(
   operations: readonly Operation[],
-  replaced?: WeakMap<Operation, ChangedRange>,
+  replaced?: WeakMap<Operation, readonly ChangedRange[]>,
 ): readonly ChangedRange[] {
   return operations.flatMap((operation) => {
     const standIn = replaced?.get(operation);
-    if (standIn !== undefined) return [standIn];
+    if (standIn !== undefined) return standIn;
     const { requestPut, requestDeleteRange, requestTxn } = operation;
     const { success = [], failure = [] } = requestTxn ?? {};
     const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd].filter(

@@ -1,7 +1,7 @@
 /** Tests that the repeats, parts, memos, `once` records and typed values of the previous release go on. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { connect, type Store } from '@quorate/client';
+import { connect, op, type Store } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
 import { previousRelease } from '@quorate/testkit/releases/frozen';
 import { z } from 'zod';
@@ -89,6 +89,12 @@ async function checkRecords(old: Store, ours: Store): Promise<void> {
     const once = { id, keepMs: 86_400_000, input: 1 };
     assert.deepEqual([await first.kv.increment(id, { once }), await second.kv.increment(id, { once })], [1, 1]);
     await assert.rejects(ours.kv.increment(id, { once: { ...once, input: 2 } }), { code: 'input-differs' });
+
+    for (const store of [first, second]) {
+      const mail = await store.queue('mails').prepare('paid', { id });
+      await store.txn().do(op.increment(`${id}/paid`), mail).commit({ once: `${id}/payment` });
+    }
+    assert.equal(await ours.value(`${id}/paid`).text().get(), '1');
   }
 
   const schema = z.object({ id: z.string().default(() => crypto.randomUUID()), calls: z.number() });
