@@ -50,7 +50,8 @@ export function spendUntil(
   { count, resetAt, cost }: { count: number; resetAt: number; cost: number },
 ) {
   const key = `spent-until/${encodeURIComponent(name)}/${resetAt}`;
-  const ttlMs = resetAt - store.clock.dateMs() + 120_000; // another process's clock may be behind
+  // The key outlasts the reset, because another process's clock may be behind.
+  const ttlMs = Math.max(0, resetAt - store.clock.dateMs()) + 120_000;
   return op.increment(key, { by: cost, max: count, ttlMs });
 }
 

@@ -71,6 +71,7 @@ export function webhooksOf(store) {
 
   async function deliver(post = httpPost) {
     const request = async ({ id, value }, { signal }) => {
+      if (!(await queue.get(id))) throw new Error('the webhook was removed');
       try {
         await post(value.url, value.event, signal, id);
         return null;
@@ -83,7 +84,7 @@ export function webhooksOf(store) {
     };
     await requests.setGroupParallel(RUNNING_PER_TENANT);
     await Promise.all([
-      requests.work(request, { parallel: 32, onFailure() {} }),
+      requests.work(request, { parallel: 32, graceMs: 10_000, onFailure() {} }),
       queue.work(attempt, { parallel: 10_000, onFailure: disableIfGone }), // these only wait
     ]);
   }

@@ -24,7 +24,8 @@ export type Steps<Events> = {
 };
 
 type Entry = { state: 'begun' | 'done' | 'refused' | 'aborted'; value?: unknown; reason?: string };
-type Status = { state: 'open' | 'done' | 'stopped' | 'failed'; reason?: string; jobId?: string };
+type State = 'open' | 'done' | 'stopped' | 'failed';
+type Status = { state: State; reason?: string | undefined; jobId?: string };
 type Entries = Record<string, Entry>;
 /** Once a run has a `stopReason`, no further step begins. */
 type Run = { input: unknown; status: Status; stopReason?: string; steps: Entries; events: Entries };
@@ -107,7 +108,8 @@ export function workflowOf<Input, Events = {}>(
   /** Runs the program from its start, until it ends or can only wait. */
   async function advance(job: Job, run: Run, jobSignal: AbortSignal, stop: AbortSignal) {
     const [{ id }, names, timers] = [job.value, new Set<string>(), new Set<string>()];
-    const [running, errors]: unknown[][] = [[], []];
+    const running: unknown[] = [];
+    const errors: unknown[] = [];
     const undos: (() => Promise<Entry | undefined>)[] = [];
     let end: { refusal?: string; error?: unknown } | undefined;
 
@@ -126,6 +128,7 @@ export function workflowOf<Input, Events = {}>(
       const expired = once(limit.signal, 'abort').then(() => limit.signal.throwIfAborted());
       let entry: Entry;
       try {
+        if (!isUndo) stop.throwIfAborted(); // a step that has failed is not tried again
         const value = await Promise.race([work({ key: keyOf(id, name), signal }), expired]);
         entry = JSON.parse(JSON.stringify({ state: 'done', value })); // as later jobs will read it
       } catch (error) {
@@ -203,7 +206,7 @@ export function workflowOf<Input, Events = {}>(
 
   const work = (options?: WorkOptions) =>
     queue.work(handle, { parallel: 8, ...options, allowFailedParts: true });
-  return { start, send, cancel, recordOf, work };
+  return { start, send, cancel, recordOf, work, queue };
 }
 
 const mistake = (what: string) => new JobError(`the program ${what}`, { retry: false });

@@ -90,5 +90,9 @@ test('spendUntil() counts exactly the transactions that commit, and starts afres
     await store.clock.advance(2 * HOUR_MS);
     assert.equal((await store.kv.range({ prefix: 'spent-until/' })).count, 0);
     await buy(store, count, resetAt + 2 * HOUR_MS);
+    // Units that are given back after the reset do not count for the new period.
+    await store.clock.advance(HOUR_MS);
+    await buy(store, -500);
+    await assert.rejects(buy(store, 1, resetAt + 2 * HOUR_MS), { code: 'out-of-bounds' });
   }
 });

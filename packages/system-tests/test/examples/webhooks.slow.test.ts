@@ -154,6 +154,39 @@ test("a crashed worker's webhooks are delivered in order by another worker", asy
   assert.deepEqual(delivered, sent);
 });
 
+test('a webhook that is removed while it waits for its tenant is not sent', async () => {
+  const store = testStore({ seed: SEED });
+  const { webhooks, delivered, sendToAll } = serviceAt(store);
+  void webhooks.deliver(async (url, event) => (url === HOOK ? delivered.add(url, event) : await sleep(store, 8_000)));
+  await sendToAll('acme', 8, 1);
+  const { id } = await webhooks.send('acme', HOOK, 0);
+  await webhooks.send('acme', HOOK, 1);
+  await store.clock.advance(1_000);
+  await webhooks.queue.remove(id);
+  await store.clock.advance(2 * MINUTE_MS);
+  assert.deepEqual([...delivered], [[HOOK, [1]]]);
+});
+
+test('a graceful stop uses up no attempt', async () => {
+  const store = testStore({ seed: SEED });
+  const { webhooks, sent, delivered, sendToAll } = serviceAt(store);
+  await sendToAll('acme', 8, 1);
+  const stopping = store.another();
+  void example.webhooksOf(stopping).deliver(async (url, event, signal) => {
+    await Promise.race([sleep(store, 1_000), hang(signal)]);
+    delivered.add(url, event);
+  });
+  await store.clock.advance(500);
+  await Promise.all([stopping.close({ timeoutMs: 30_000 }), store.clock.advance(MINUTE_MS)]);
+  const failures: number[] = [];
+  void webhooks.deliver(async (url, event) => {
+    for await (const job of webhooks.queue.jobs()) failures.push(job.failures);
+    delivered.add(url, event);
+  });
+  await store.clock.advance(MINUTE_MS);
+  assert.deepEqual([delivered, Math.max(...failures)], [sent, 0]);
+});
+
 test('a duplicate event is delivered to each endpoint only once', async (t) => {
   const { store, webhooks, posted } = serviceWith(t, () => ({ status: 204 }));
   const urls = [HOOK, HOOK.padEnd(8_000, 'a'), `${HOOK}/%/ü \ud800`];

@@ -300,6 +300,16 @@ test('cancel() aborts a running step at once', async () => {
   assert.deepEqual(await status(), { state: 'stopped', reason: 'cancelled' });
 });
 
+test('cancel() does not try a failed step again', async () => {
+  let calls = 0;
+  const mail = () => (++calls === 1 ? assert.fail('down') : 'sent');
+  const { store, workflow, status } = await started(({ step }) => step('mail', mail), { attempts: 1 });
+  assert.equal((await status())?.state, 'failed');
+  await workflow.cancel('a');
+  await store.clock.advance(1_000);
+  assert.deepEqual([await status(), calls], [{ state: 'stopped', reason: 'cancelled' }, 1]);
+});
+
 test("a wait's timer is removed when its event comes, although the run goes on", async () => {
   const { store, workflow } = await started(async ({ step, waitFor }) => {
     await waitFor('go', HOUR_MS);
