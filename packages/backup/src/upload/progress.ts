@@ -16,7 +16,7 @@ export interface UploadCounts {
 }
 
 /** The state of the backup, as the member that uploads knows it. */
-export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
+export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'isInBucket' | 'pendingMs'> {
   /** The entries up to this index are no longer needed for an upload. */
   readonly logIndex: number;
   /**

@@ -25,7 +25,7 @@ describe('a store in a bucket', { concurrency: true }, () => {
       [{ backup: bucket }, /"backup" cannot be combined with "bucket": the bucket is its own backup/],
       [{ restore: 'never' }, /restore: 'never' cannot be combined/],
       [{ bucket: { ...bucket, intervalMs: 500 } }, /bucket\.intervalMs cannot be set/],
-      [{ bucket: { url: URL } }, /bucket\.keyFile must be .*unless bucket\.key is set/],
+      [{ bucket: { url: URL } }, /bucket\.key is missing; without it, bucket\.keyFile must be/],
       [{ bucket: { ...bucket, keyFile: 'none' } }, /either key or keyFile/],
       [{ bucket: { url: 'file:///tmp', key: 'hunter2' } }, /bucket: line 1 of the given key is not a key(?!.*hunter2)/],
       [{ bucket: 's3://user:secret@bucket' }, /bucket must be an object(?!.*secret)/],
@@ -85,6 +85,17 @@ describe('a store in a bucket', { concurrency: true }, () => {
 
     instance.front.rule = () => undefined;
     assert.equal(await instance.sell(), 2);
+  });
+
+  it('reports an outage in its status, although it has nothing to upload', async (t) => {
+    const instance = await new Host(t).start('bucket');
+    const store = await instance.opening;
+    const isIn = (state: string) => () => store.cluster.status().backup?.state === state;
+    await waitUntil(isIn('ok'), 'the first backup');
+    instance.front.rule = () => 503;
+    await waitUntil(isIn('failing'), 'the report', { timeoutMs: 20_000 });
+    instance.front.rule = () => undefined;
+    await waitUntil(isIn('ok'), 'the recovery');
   });
 
   it('is opened again by keepStore() after another instance has had it', async (t) => {

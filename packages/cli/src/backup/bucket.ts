@@ -84,7 +84,7 @@ export async function withBucket<T>(
   if (options === undefined) {
     throw new CliFailure(
       EXIT.usage,
-      "no backup location specified: set QUORATE_BACKUP_URL, or pass a member's --env-file",
+      "no backup location specified: set QUORATE_BACKUP_URL or QUORATE_BUCKET, or pass a member's --env-file",
     );
   }
 

@@ -38,7 +38,9 @@ export function isFirstStart({ remedy }: Problem): boolean {
 export function backupSummary(views: readonly MemberBackupStatus[]): string | undefined {
   const backup = views.find(({ role }) => role === 'leader')?.backup ?? views.find((view) => view.backup)?.backup;
   if (backup === undefined) return undefined;
-  const { url, earliestMs, verifiedMs } = backup;
+  const { url, isInBucket, earliestMs, verifiedMs } = backup;
+  // Each start of such a store begins a timeline, and the dates know only that one.
+  if (isInBucket) return `the store lives in ${url}: ${pendingText(backup)}`;
   const facts = [
     pendingText(backup),
     earliestMs === undefined ? 'no full backup is known yet' : `restorable from ${dateText(earliestMs)}`,

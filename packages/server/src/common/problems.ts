@@ -158,16 +158,25 @@ export function stuckMemberProblems(
 }
 
 /** Reports a leader that cannot commit. The advice to stop the leader needs a sign that its link is at fault. */
-export function commitProblems(views: readonly Pick<MemberStatus, 'name' | 'commitStall'>[]): readonly Problem[] {
-  return views.flatMap(({ name, commitStall }) => {
+export function commitProblems(
+  views: readonly Pick<MemberStatus, 'name' | 'commitStall' | 'backup'>[],
+): readonly Problem[] {
+  return views.flatMap(({ name, commitStall, backup }) => {
     if (commitStall === undefined) return [];
     const { waitedMs, lacking, hasLostConnection } = commitStall;
+    const title = `the leader ${name} has committed no write for ${Math.round(waitedMs / 1000)} s`;
+    if (backup?.isInBucket) {
+      return {
+        title,
+        remedy: `a write commits only once it is in the bucket ${backup.url} (docs/operating/bucket.md#while-the-bucket-is-down)`,
+      };
+    }
     const advice = hasLostConnection
       ? 'Heartbeats arrive, but connections with entries fail: check the MTU between the members. ' +
         `If the others form a majority, stopping ${name} lets them go on`
       : 'Look for a slow disk or a narrow link there. A member that is catching up, as from a snapshot, only needs time';
     return {
-      title: `the leader ${name} has committed no write for ${Math.round(waitedMs / 1000)} s`,
+      title,
       remedy: `the next entry is not stored at ${lacking.join(', ') || 'a majority of the members'}. ${advice} (docs/operating/alerts.md#no-write-commits)`,
     };
   });

@@ -72,6 +72,10 @@ test('invalid or incomplete backup settings are rejected', () => {
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
   assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^the backup settings lack QUORATE_BACKUP_URL/);
+  assert.match(
+    problemsOf({ QUORATE_BUCKET_KEY: 'ab'.repeat(32) }),
+    /^QUORATE_BUCKET_KEY is set, but neither QUORATE_BUCKET/,
+  );
   const directory = { QUORATE_BACKUP_URL: 'file:///backups' };
   assert.match(problemsOf(directory), /^a backup requires QUORATE_BACKUP_KEY_FILE/);
   assert.equal(problemsOf({ ...directory, QUORATE_BACKUP_KEY_FILE: 'none' }), 'warned: ');

@@ -92,7 +92,10 @@ async function checkRecords(old: Store, ours: Store): Promise<void> {
 
     for (const store of [first, second]) {
       const mail = await store.queue('mails').prepare('paid', { id });
-      await store.txn().do(op.increment(`${id}/paid`), mail).commit({ once: `${id}/payment` });
+      await store
+        .txn()
+        .do(op.increment(`${id}/paid`), mail)
+        .commit({ once: `${id}/payment` });
     }
     assert.equal(await ours.value(`${id}/paid`).text().get(), '1');
   }

@@ -6,6 +6,7 @@
 /** One member's view of the continuous backup. Its counters begin at the member's start. */
 export interface BackupView {
   readonly url: string;
+  readonly isInBucket?: true | undefined;
   readonly state: 'starting' | 'ok' | 'waiting' | 'failing' | 'refused';
   readonly timeline?: string | undefined;
   /** Age of the oldest write that is not uploaded, or 0 if there is none. */

@@ -44,9 +44,10 @@ export function withoutBackupLocation(round: PollRound): PollRound {
 
 export function backupViewOf(backup: BackupStatus): BackupView {
   const { url, state, timeline, pendingMs, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = backup;
-  const { uploadedBytes, errors, gaps } = backup;
+  const { isInBucket, uploadedBytes, errors, gaps } = backup;
   return {
     url,
+    isInBucket,
     state,
     timeline,
     pendingMs,

@@ -64,10 +64,18 @@ function uploadStateOf({ members, leaderId }: Overview): { tone: Tone; value: st
   return { tone, value, note: pending ?? (state === 'ok' && 'up to date') };
 }
 
-function statsOf({ lastUploadMs, earliestMs, verifiedMs }: BackupView, overview: Overview): readonly Stat[] {
-  return [
+function statsOf(
+  { isInBucket, lastUploadMs, earliestMs, verifiedMs }: BackupView,
+  overview: Overview,
+): readonly Stat[] {
+  const uploads: Stat[] = [
     { label: 'State', ...uploadStateOf(overview) },
     { label: 'Last upload', value: lastUploadMs === undefined ? <Unknown /> : <Time at={lastUploadMs} /> },
+  ];
+  // Each start of such a store begins a timeline, and the other dates know only that one.
+  if (isInBucket) return uploads;
+  return [
+    ...uploads,
     {
       label: 'Restorable from',
       value: earliestMs === undefined ? <Unknown /> : <Time at={earliestMs} />,

@@ -9,6 +9,10 @@ export function nameOf({ members, leaderships }: Overview, id: string): string {
   return members.find((member) => member.id === id)?.name ?? formerLeader?.leaderName ?? id;
 }
 
+export function isInBucket({ members }: Overview): boolean {
+  return members.some(({ figures }) => figures?.backup?.isInBucket);
+}
+
 function storesWrites({ contact, isStuck }: MemberView): boolean {
   return contact !== 'unreachable' && contact !== 'silent' && !isStuck;
 }
@@ -28,6 +32,7 @@ export function healthSentence(overview: Overview): string {
   if (state === 'no-quorum') {
     return `Only ${reachable} of ${formatCount(voters, 'voter')} can be reached from ${nameOf(overview, selfId)}, and a write needs ${quorum}.`;
   }
+  if (isInBucket(overview)) return 'The store lives in a bucket, and serves only while that responds.';
   if (state === 'stalled') return 'A majority responds to the leader, but has not stored its next entry.';
   if (leaderId === undefined) {
     return `${reachable} of ${formatCount(voters, 'voter')} are electing a leader. Requests will wait for the result.`;
