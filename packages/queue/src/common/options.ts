@@ -170,7 +170,7 @@ export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSi
 /** An attempt that has failed. */
 export interface FailedAttempt<Type> {
   readonly id: string;
-  /** The job's value as it is stored. A schema has not checked it. */
+  /** The job's value, as `queue.get()` returns it. */
   readonly value: Type;
   /** Attempt number, starting at 1. */
   readonly attempt: number;

@@ -69,7 +69,7 @@ export interface QueueCounts {
 export interface QueuedJob<Type> {
   readonly id: string;
   readonly state: JobState;
-  /** The job's value. A schema has not checked it. */
+  /** The job's value as it is stored, unchecked. A schema from twoWay() decodes it if it can. */
   readonly value: Type;
   readonly priority: number;
   readonly group?: string;

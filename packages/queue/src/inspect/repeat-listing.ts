@@ -11,7 +11,7 @@ export interface Repeat<Type> extends RunSettings {
   readonly id: string;
   readonly pattern: string;
   readonly timeZone: string;
-  /** The value of each run. A schema has not checked it. */
+  /** The value of each run as it is stored, unchecked. A schema from twoWay() decodes it if it can. */
   readonly value: Type;
   /** Planned time of the next run. It is in the past during a pause, or while no worker can add that run. */
   readonly nextAt: number;

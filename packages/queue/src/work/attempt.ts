@@ -29,6 +29,7 @@ import {
   readParts,
   waitAgainOperation,
 } from '../common/parts.js';
+import { decoded, decodesReads } from '../common/values.js';
 import { recordOf } from '../inspect/results.js';
 import {
   earlierAttemptsOf,
@@ -335,8 +336,9 @@ export class Attempt<Type> {
     if (onFailure !== undefined) claims.writer.slots.delete(claim);
     if (!(await claims.releasing.record(claim, job, outcome))) return;
 
-    const { group } = job;
-    const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs, ...(group && { group }) };
+    const { group, value } =
+      onFailure !== undefined && decodesReads(queue.codec) ? await decoded(queue.codec, job) : job;
+    const failed = { id: claim.id, value: value as Type, attempt, retryAfterMs, ...(group && { group }) };
     const hook = store.running(callHook(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
     hooks.add(hook);
     void hook.then(() => hooks.delete(hook));

@@ -8,6 +8,7 @@
  * one time hold up no urgent job.
  */
 
+import { withDefaults } from '@quorate/recipes/codecs/defaults';
 import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import { firstKeyValueOf } from '@quorate/recipes/common/results';
 import { warn } from '@quorate/recipes/common/retry';
@@ -289,7 +290,9 @@ export async function advanceRepeat(
   const previousAt = trusted(lastAt, nowMs);
   const runIdAt = (dateMs: number): string => `${id.slice(REPEAT_IDS.length)}@${new Date(dateMs).toISOString()}`;
   const [runId, previousId] = [runIdAt(plannedAt), runIdAt(Math.max(0, previousAt))];
-  const value = (await codec?.withDefaults(stored.value)) ?? stored.value;
+  // If the schema refuses the value, the run is still added, and its attempts fail with the reason.
+  const filled = codec && withDefaults(codec.schema, JSON.parse(stored.value)).then(JSON.stringify, () => undefined);
+  const value = (await filled) ?? stored.value;
   // A process whose clock is far behind may have planned a time that has had its run.
   const adding = plannedAt > previousAt ? [addRunOperation(store, keys, runId, { ...stored, value }, nowMs)] : [];
 

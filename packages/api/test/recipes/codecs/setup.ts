@@ -16,7 +16,7 @@ export function decrypt(text: string): string {
 
 export const secret = z.codec(z.string(), z.string(), { decode: decrypt, encode: encrypt });
 export const euros = z.codec(z.int(), n, { decode: (cents) => cents / 100, encode: (sum) => Math.round(sum * 100) });
-export const bothWays = <Output>(schema: z.ZodType<Output>): Schema<Output> =>
+export const bothWays = <Output>(schema: z.ZodType<Output>): ReturnType<typeof twoWay<unknown, Output>> =>
   twoWay(schema, (value) => schema.encode(value));
 
 /** The refusal of a schema that converts the field one way. */

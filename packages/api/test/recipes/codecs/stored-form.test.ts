@@ -4,7 +4,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
 import { z } from 'zod';
-import { encrypt, euros, n, namesOf, oneWay, random, secret, stored } from './setup.js';
+import { bothWays, encrypt, euros, n, namesOf, oneWay, random, secret, stored, updated } from './setup.js';
 
 const ROW = { id: 7, name: 'Ada', passwordHash: 'bcrypt-hash' };
 const User = z.object({ id: n, name: z.string(), key: random });
@@ -157,6 +157,34 @@ test('a schema that converts one way is refused, with the field and the cure', a
     stored(z.strictObject({ box: z.string() }).transform(compute), { box: 'YQ==' }),
     oneWay('plain'),
   );
+});
+
+test('a refusal names the field that causes it, and not the harmless ones', async () => {
+  const one = n.default(1);
+  await assert.rejects(stored(z.object({ a: one, b: one, c: one, max: n.default(Infinity) }), {}), oneWay('max'));
+  const login = z.object({ password: secret, d: one });
+  await assert.rejects(
+    updated(login, { a: 1, b: 1, c: 1, password: encrypt('x') }, (old) => old),
+    oneWay('password'),
+  );
+  const lower = z.string().toLowerCase();
+  await assert.rejects(
+    stored(z.object({ a: lower, b: lower, c: lower, d: secret }), { a: 'A', b: 'B', c: 'C', d: encrypt('x') }),
+    oneWay('a, b, c, d'),
+  );
+  await assert.rejects(
+    updated(bothWays(login.extend({ url: z.url().default('') })), { password: encrypt('x') }, (old) => old),
+    oneWay('url'),
+  );
+});
+
+test('a default that the schema does not accept is refused, with its cure', async () => {
+  const inner = z.object({ a: n.default(1) });
+  await assert.rejects(
+    stored(z.object({ inner: inner.default({} as never) }), {}),
+    /would not read inner.a back.* give the field a default that the schema accepts/,
+  );
+  assert.deepEqual(await stored(z.object({ inner: inner.prefault({}) }), {}), { inner: { a: 1 } });
 });
 
 test('the refusal of z.date() advises z.coerce.date()', async () => {

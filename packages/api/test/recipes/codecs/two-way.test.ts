@@ -44,6 +44,40 @@ test('values, caches, jobs, repeats, memos and channels read a secret that the s
   assert.ok(texts.filter((text) => text.includes(btoa('hunter2'))).length >= 5);
 });
 
+test("a queue's reads return what its writes take", async () => {
+  await using store = testStore();
+  const seconds = z.codec(z.int(), z.date(), { decode: (at) => new Date(at * 1000), encode: (at) => +at / 1000 });
+  const queue = store.queue('q', { schema: bothWays(z.object({ price: euros, at: seconds })), attempts: 1 });
+  const value = { price: 20, at: new Date(5000) };
+  await queue.add(value, { id: 'a' });
+  await queue.repeat('r', { pattern: '0 0 1 6 *', value });
+
+  const reads: ({ value: typeof value } | undefined)[] = [await queue.get('a'), await queue.getRepeat('r')];
+  for await (const job of queue.jobs()) reads.push(job);
+  await new Promise((resolve) => {
+    void queue.work(() => assert.fail(), { onFailure: (_, attempt) => resolve(reads.push(attempt)) });
+  });
+  reads.push(await queue.finished('a'), ...(await queue.failed()), ...(await queue.repeats()));
+  assert.deepEqual(
+    reads.map((read) => read?.value),
+    Array(7).fill(value),
+  );
+});
+
+test('a queue lists a value as it is stored if the schema refuses it, or has no encode()', async () => {
+  await using store = testStore();
+  const Login = z.object({ token: secret });
+  const values = [{ token: encrypt('hunter2') }, { token: 'no ciphertext' }, { token: 1 }];
+  for (const value of values) await store.queue('q').add(value);
+  const listed = async (queue: { jobs(): AsyncIterable<{ value: unknown }> }): Promise<unknown[]> => {
+    const all: unknown[] = [];
+    for await (const job of queue.jobs()) all.push(job.value);
+    return all;
+  };
+  assert.deepEqual(await listed(store.queue('q', { schema: Login })), values);
+  assert.deepEqual(await listed(store.queue('q', { schema: bothWays(Login) })), values.with(0, { token: 'hunter2' }));
+});
+
 test('a write stores the defaults, and nothing that the schema strips, shortens or computes', async () => {
   const Login = z
     .object({ token: z.string().transform(decrypt), card: z.string().transform((all) => all.slice(-4)), key: random })
