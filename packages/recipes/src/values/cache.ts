@@ -17,6 +17,7 @@ import type { Codec } from '../codecs/codecs.js';
 import { startDeadline } from '../common/deadline.js';
 import { type FollowedChange, follow } from '../common/follow.js';
 import { warn } from '../common/retry.js';
+import { warnOfInvalid } from './warnings.js';
 
 export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
@@ -289,9 +290,11 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   /** Emits one warning for all keys of a change, because a new schema may refuse thousands. */
   #warnOf([name, ...others]: readonly string[]): void {
     if (name === undefined) return;
-    const error = this.#refused.get(name);
     const rest = others.length === 0 ? '' : ` (and ${others.length} more; see cache.refused)`;
-    warn(`${this.#title} leaves out the invalid value of ${JSON.stringify(name)}${rest}`, error, error?.message);
+    warnOfInvalid(
+      `${this.#title} leaves out the invalid value of ${JSON.stringify(name)}${rest}`,
+      this.#refused.get(name),
+    );
   }
 
   get #title(): string {

@@ -27,7 +27,8 @@ import type { FirstWrite } from '@quorate/store/writes/writes';
 import { asBytes, asJson, asText, type Codec, SchemaCodec } from '../codecs/codecs.js';
 import type { Schema } from '../codecs/schema.js';
 import { follow, isSameWrite } from '../common/follow.js';
-import { callHook, warn } from '../common/retry.js';
+import { callHook } from '../common/retry.js';
+import { warnOfInvalid } from './warnings.js';
 
 export interface Initial<Output> {
   /**
@@ -197,7 +198,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const {
       signal,
       deadlineMs,
-      onError = (error: unknown) => warn(`following ${decodeUtf8(this.#key)}`, error),
+      onError = (error: unknown) => warnOfInvalid(`following ${decodeUtf8(this.#key)}`, error),
     } = checks.optionsOf('follow', options, FOLLOW_CHECKS);
 
     let last: KeyValue | undefined;
