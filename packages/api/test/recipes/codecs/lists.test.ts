@@ -6,6 +6,7 @@ import { bothWays, decrypt, encrypt, euros, n, random, secret, updated } from '.
 
 const byMail = <Item extends { mail: string }>(all: Item[]): Item[] =>
   all.toSorted((a, b) => a.mail.localeCompare(b.mail));
+const reverse = <Item>(all: Item[]): Item[] => all.toReversed();
 const Member = z.object({ mail: z.string().toLowerCase(), role: z.string().default('user') });
 const Members = z.array(Member).transform(byMail);
 const [ann, bob, eve] = ['ann', 'bob', 'eve'].map((mail) => ({ mail, role: 'user' }));
@@ -66,7 +67,6 @@ test('encrypted items keep their fields if the schema sorts them, and take no ot
     return changed.map(({ mail, owner }) => `${decrypt(mail)}: ${owner ?? 'none'}`);
   };
   assert.deepEqual(await ownersAfter(byMail, (all) => all), ['ann: none', 'bob: bob', 'eve: eve']);
-  const reverse = <Item>(all: Item[]): Item[] => all.toReversed();
   assert.deepEqual(await ownersAfter(reverse, reverse), ['ann: none', 'bob: none', 'eve: none']);
 });
 

@@ -60,20 +60,21 @@ test("a queue's reads return what its writes take", async () => {
   reads.push(await queue.finished('a'), ...(await queue.failed()), ...(await queue.repeats()));
   assert.deepEqual(
     reads.map((read) => read?.value),
-    Array(7).fill(value),
+    Array.from({ length: 7 }, () => value),
   );
 });
+
+const listed = async (queue: { jobs(): AsyncIterable<{ value: unknown }> }): Promise<unknown[]> => {
+  const all: unknown[] = [];
+  for await (const job of queue.jobs()) all.push(job.value);
+  return all;
+};
 
 test('a queue lists a value as it is stored if the schema refuses it, or has no encode()', async () => {
   await using store = testStore();
   const Login = z.object({ token: secret });
   const values = [{ token: encrypt('hunter2') }, { token: 'no ciphertext' }, { token: 1 }];
   for (const value of values) await store.queue('q').add(value);
-  const listed = async (queue: { jobs(): AsyncIterable<{ value: unknown }> }): Promise<unknown[]> => {
-    const all: unknown[] = [];
-    for await (const job of queue.jobs()) all.push(job.value);
-    return all;
-  };
   assert.deepEqual(await listed(store.queue('q', { schema: Login })), values);
   assert.deepEqual(await listed(store.queue('q', { schema: bothWays(Login) })), values.with(0, { token: 'hunter2' }));
 });
