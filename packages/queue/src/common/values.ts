@@ -10,7 +10,7 @@ export function decodesReads(codec: Codec): codec is NonNullable<Codec> {
   return codec !== undefined && isTwoWay(codec.schema);
 }
 
-/** Decodes the value of a job or a repeat. A value that the schema refuses stays as stored, so that it can be listed. */
+/** Decodes the value of a job or a repeat. A value that the schema refuses is returned as it is stored. */
 export async function decoded<Read extends { readonly value: unknown } | undefined>(
   codec: Codec,
   read: Read,
