@@ -12,12 +12,21 @@ function encrypt(text) {
   return Buffer.concat([iv, cipher.getAuthTag(), data]).toString('base64');
 }
 
-/** @param {string} box */
-function decrypt(box) {
+/**
+ * @param {string} box
+ * @param {z.core.ParsePayload<string>} context
+ */
+function decrypt(box, context) {
   const bytes = Buffer.from(box, 'base64');
-  const decipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, 12));
-  decipher.setAuthTag(bytes.subarray(12, 28));
-  return Buffer.concat([decipher.update(bytes.subarray(28)), decipher.final()]).toString();
+  try {
+    const decipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, 12));
+    decipher.setAuthTag(bytes.subarray(12, 28));
+    return Buffer.concat([decipher.update(bytes.subarray(28)), decipher.final()]).toString();
+  } catch {
+    // An issue makes this one value invalid, and names its field. An exception would stop a cache.
+    context.issues.push({ code: 'custom', input: box, message: 'not encrypted with this key' });
+    return z.NEVER;
+  }
 }
 
 const store = await open({ dir: './data' });
