@@ -44,7 +44,7 @@ async function medianMs(call: (at: number) => Promise<unknown>): Promise<number>
     await call(at);
     times.push(performance.now() - beganMs);
   }
-  return times.sort((one, other) => one - other)[LONE_CALLS / 2] ?? 0;
+  return times.toSorted((one, other) => one - other)[LONE_CALLS / 2] ?? 0;
 }
 
 async function writesPerSecond(store: Store, writers: number): Promise<number> {
@@ -63,8 +63,9 @@ async function measure(name: string, store: Store, bareMs: number): Promise<void
   print(
     `${name}: a lone write ${writeMs.toFixed(0)} ms (${(writeMs / bareMs).toFixed(2)} bare PUTs), a read ${readMs.toFixed(1)} ms`,
   );
-  for (const writers of [64, 1_000])
+  for (const writers of [64, 1_000]) {
     print(`${name}: ${writers} writers, ${await writesPerSecond(store, writers)} writes a second`);
+  }
 }
 
 async function measureServer(bareMs: number): Promise<void> {

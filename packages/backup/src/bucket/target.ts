@@ -122,7 +122,8 @@ export function checkBackupTarget(target: BackupTarget, env: Environment = proce
     throw invalidSetting(`the backup URL must be ${URL_FORMS}, without '?' or '#'`);
   }
   if (url.startsWith('file:')) return { kind: 'directory', url, path: directoryOf(url) };
-  if ((keyFile ?? key) === undefined)
+  if ((keyFile ?? key) === undefined) {
     throw invalidSetting("an S3 backup requires a key file, or 'none' for no encryption");
+  }
   return s3Location(url, s3, env);
 }

@@ -182,7 +182,7 @@ export class EmptyStart {
     const next = nextGeneration(archive, generations);
     this.timeline = next.id;
     // Without these notes, the next start only reads more.
-    await within(io, OWNER_TIMES.startTimeoutMs, next.numberOthers).catch(() => {});
+    await within(io, OWNER_TIMES.startTimeoutMs, (limit) => next.numberOthers(limit)).catch(() => {});
     return true;
   }
 }

@@ -1,4 +1,6 @@
-/** Tests deployments that go wrong, for both ways to keep a store in a bucket. Most wait out a silence, side by side. */
+/**
+ * Tests deployments that go wrong, for both ways to keep a store in a bucket. Most wait out a silence, side by side.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { describe, it } from 'node:test';
@@ -10,6 +12,16 @@ import { OWNER_TIMES, openArchive, planPrune, readCatalog } from '../../src/inde
 import { Host, isLogFile, isManifest, TAKEOVER } from './host.js';
 
 const isQuestion = ({ method, name }: S3Request): boolean => method === 'PUT' && name.endsWith('.asked');
+
+const failsOnce = (): ((request: { name: string }) => 503 | undefined) => {
+  const failed = new Set<string>();
+  return ({ name }) => {
+    const folder = /\/log\/|timelines\//.exec(name)?.[0];
+    return folder === undefined || failed.size === failed.add(folder).size ? undefined : 503;
+  };
+};
+
+const takes = ({ method, name }: S3Request): boolean => method === 'PUT' && name.includes('/owner/runs/');
 
 describe('deployments', { concurrency: true }, () => {
   for (const kind of ['bucket', 'backup'] as const) {
@@ -89,7 +101,7 @@ describe('deployments', { concurrency: true }, () => {
     it(`${kind}: a slow start does not miss the run of an instance whose timeline it has skipped`, async (t) => {
       const host = new Host(t);
       await host.deploy(kind);
-      let release = (): void => {};
+      let release!: () => void;
       const held = new Promise<undefined>((resolve) => (release = () => resolve(undefined)));
       const quick = await host.start(kind, () => (quick.front.requests.some(isManifest) ? held : undefined));
       await quick.sends(isManifest);
@@ -112,13 +124,6 @@ describe('deployments', { concurrency: true }, () => {
     it(`${kind}: a healthy deployment gives no warning, despite expiring keys and a single 503`, async (t) => {
       const host = new Host(t);
       await host.deploy(kind);
-      const failsOnce = (): ((request: { name: string }) => 503 | undefined) => {
-        const failed = new Set<string>();
-        return ({ name }) => {
-          const folder = /\/log\/|timelines\//.exec(name)?.[0];
-          return folder === undefined || failed.size === failed.add(folder).size ? undefined : 503;
-        };
-      };
       const old = await host.start(kind, failsOnce());
       await old.sell();
       await old.uploaded();
@@ -140,7 +145,6 @@ describe('deployments', { concurrency: true }, () => {
       const ids = host.timelines.flatMap((name) => /(\w{16})\.json$/.exec(name)?.[1] ?? []);
       const last = await host.start(kind);
       // A store with a directory checks all timelines once it has taken the backup.
-      const takes = ({ method, name }: S3Request): boolean => method === 'PUT' && name.includes('/owner/runs/');
       await last.sends(takes);
       const start = last.front.requests.slice(0, last.front.requests.findIndex(takes));
       assert.deepEqual(

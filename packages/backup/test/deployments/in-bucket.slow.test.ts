@@ -5,7 +5,7 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { keepStore } from '@quorate/api';
-import { type BucketStoreOptions, open } from '@quorate/member';
+import { open } from '@quorate/member';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Archive, UPLOAD_LIMITS } from '../../src/index.js';
@@ -31,7 +31,7 @@ describe('a store in a bucket', { concurrency: true }, () => {
       [{ bucket: 's3://user:secret@bucket' }, /bucket must be an object(?!.*secret)/],
     ];
     for (const [options, message] of cases) {
-      await assert.rejects(open({ bucket, ...options } as BucketStoreOptions), { code: 'invalid-argument', message });
+      await assert.rejects(open({ bucket, ...options }), { code: 'invalid-argument', message });
     }
   });
 

@@ -232,9 +232,18 @@ class Instance extends Container {
     const { history, schedule } = this.#host;
     const kind = this.choices.pick(['put', 'get'] as const);
     const operation: Operation = {
-      ...{ client: history.length, kind, key: this.choices.pick(KEYS), expected: null, via: this.name },
-      ...{ value: kind === 'put' ? `v${history.length}` : null, invokedMs: schedule.nowMs, endedMs: Infinity },
-      ...{ outcome: 'pending', found: undefined, swapped: false, revision: 0 },
+      client: history.length,
+      kind,
+      key: this.choices.pick(KEYS),
+      expected: null,
+      via: this.name,
+      value: kind === 'put' ? `v${history.length}` : null,
+      invokedMs: schedule.nowMs,
+      endedMs: Infinity,
+      outcome: 'pending',
+      found: undefined,
+      swapped: false,
+      revision: 0,
     };
     history.push(operation);
     this.enter(() => this.#execute(operation));

@@ -63,10 +63,7 @@ export function instrumentBackend(backend: Backend): Backend {
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   const run = tracedSender(closed);
 
-  /**
-   * Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's
-   * function.
-   */
+  /** Like run(), and reports `request` to the enclosing transactions. It is false outside of one. */
   const runObserved = <Result extends AnyResult>(
     request: MessageInit<TxnRequest> | false,
     event: CallEvent | false,

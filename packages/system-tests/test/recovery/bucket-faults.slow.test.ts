@@ -65,7 +65,7 @@ class Run {
 
   async #replace(old: Instance, fault: Fault): Promise<Instance> {
     await this.#startTwo();
-    let release = (): void => {};
+    let release!: () => void;
     const held = new Promise<undefined>((resolve) => (release = () => resolve(undefined)));
     const signals = { stop: 'SIGTERM', kill: 'SIGKILL', freeze: 'SIGSTOP' } as const;
     if (fault === 'cut' || fault === '503') old.front.rule = () => (fault === 'cut' ? 'hang' : 503);
@@ -165,13 +165,13 @@ describe('a store in a bucket, with real processes', { skip: SKIP_WITHOUT_S3, co
     });
   }
 
-  it('the test notices an instance that commits before the upload', async (t) => {
+  it('[U7] the test notices an instance that commits before the upload', async (t) => {
     const broken = await new Run(t, server, 'commits before the upload').run(['503']);
     assert.ok(broken.includes('a number was given out twice'), String(broken));
     assert.ok(broken.includes('an acknowledged write is missing'), String(broken));
   });
 
-  it('the test notices an instance that serves without a look', async (t) => {
+  it('[U8] the test notices an instance that serves without a look', async (t) => {
     assert.deepEqual(await new Run(t, server, 'serves without a look').run(['503']), ['a read is stale']);
   });
 });

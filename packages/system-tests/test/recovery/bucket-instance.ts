@@ -47,10 +47,10 @@ async function repeat(call: () => Promise<Seen>): Promise<never> {
 const store = await open({ bucket: JSON.parse(bucket) as BucketOptions, requestTimeoutMs: 5_000 });
 process.on('SIGTERM', () => void store.close());
 void store.stopped.then((error) => {
-  console.log(`stopped: ${error?.message}`);
+  process.stdout.write(`stopped: ${error?.message}\n`);
   process.exit(0);
 });
-console.log('open');
+process.stdout.write('open\n');
 
 let puts = 0;
 for (let writer = 0; writer < 4; writer += 1) {

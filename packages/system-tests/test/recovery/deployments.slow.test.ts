@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { removeFolderOnExit } from '@quorate/testkit/processes/process-member';
 import { SKIP_WITHOUT_S3, startS3Server } from '@quorate/testkit/servers/s3';
-import { S3Front, type S3Request } from '@quorate/testkit/servers/s3-front';
+import { S3Front } from '@quorate/testkit/servers/s3-front';
 import { NodeProcess } from '../common/node-process.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
@@ -79,8 +79,8 @@ class Instance {
   }
 
   waits(): Promise<unknown> {
-    const listsOwners = ({ name }: S3Request): boolean => name.endsWith('/owner/runs/');
-    return this.#until('asks for the store', () => this.#front.requests.some(listsOwners));
+    const hasAsked = (): boolean => this.#front.requests.some(({ name }) => name.endsWith('/owner/runs/'));
+    return this.#until('asks for the store', hasAsked);
   }
 
   async stop(): Promise<void> {

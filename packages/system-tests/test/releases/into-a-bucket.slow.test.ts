@@ -1,4 +1,6 @@
-/** Moves a store of the previous release from a directory with a backup into a bucket, and back, as the changelog says. */
+/**
+ * Moves a store of the previous release from a directory with a backup into a bucket, and back, as the changelog says.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -95,7 +95,7 @@ function errorBody(code: string): string {
 
 function fromMemory(files: Map<string, Buffer>, { method, name }: S3Request, body: Buffer, after: string): Reply {
   if (method === 'LIST') {
-    const names = [...files.keys()].filter((one) => one.startsWith(name) && one > after).sort();
+    const names = [...files.keys()].filter((one) => one.startsWith(name) && one > after).toSorted();
     const items = names.map((one) => `<Contents><Key>${one}</Key><Size>${files.get(one)?.length}</Size></Contents>`);
     return {
       status: 200,
