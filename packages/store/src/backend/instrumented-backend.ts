@@ -57,6 +57,16 @@ function tracedSender(closed: AbortSignal): TracedSender {
   };
 }
 
+function tracedLeases(leases: Backend['leases'], run: ReturnType<typeof tracedSender>): Backend['leases'] {
+  return {
+    grant: (ttlSeconds, call) => run({ operation: 'grant' }, call, () => leases.grant(ttlSeconds, call)),
+    revoke: (id, call) => run({ operation: 'revoke' }, call, () => leases.revoke(id, call)),
+    timeToLive: (id, call) => run({ operation: 'timeToLive' }, call, () => leases.timeToLive(id, call)),
+    list: (call) => run({ operation: 'list' }, call, () => leases.list(call)),
+    keepAliveOnce: (id, call) => run({ operation: 'keepAliveOnce' }, call, () => leases.keepAliveOnce(id, call)),
+  };
+}
+
 export function instrumentBackend(backend: Backend): Backend {
   const { clock, name, closed, leases, callTimeoutMs, bucketWait, dispatch, isMember } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
@@ -90,13 +100,7 @@ export function instrumentBackend(backend: Backend): Backend {
     stopError: () => backend.stopError?.(),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
-    leases: {
-      grant: (ttlSeconds, call) => run({ operation: 'grant' }, call, () => leases.grant(ttlSeconds, call)),
-      revoke: (id, call) => run({ operation: 'revoke' }, call, () => leases.revoke(id, call)),
-      timeToLive: (id, call) => run({ operation: 'timeToLive' }, call, () => leases.timeToLive(id, call)),
-      list: (call) => run({ operation: 'list' }, call, () => leases.list(call)),
-      keepAliveOnce: (id, call) => run({ operation: 'keepAliveOnce' }, call, () => leases.keepAliveOnce(id, call)),
-    },
+    leases: tracedLeases(leases, run),
     range: (request, call) =>
       runObserved(
         isInTransactionScope() && { success: [{ requestRange: request }] },
