@@ -25,7 +25,7 @@ export function match(texts: readonly (string | undefined)[], others: readonly s
 
 function leavesOf(part: unknown, path: string = ''): string[] {
   if (!isContainer(part)) return [`${path}=${JSON.stringify(part)}`];
-  return Object.keys(part).flatMap((name) => leavesOf(part[name], `${path}.${name}`));
+  return Object.keys(part).flatMap((name) => leavesOf(part[name], Array.isArray(part) ? path : `${path}.${name}`));
 }
 
 function equallyOften(texts: readonly string[], others: readonly string[]): (text: string) => boolean {

@@ -77,3 +77,13 @@ test('the work of an update does not multiply the fields of the first item by th
   await updated(z.array(z.record(z.string(), z.coerce.date())), old, (all) => [...all, {}]);
   assert.ok(mock.callCount() < 10_000, `${mock.callCount()} texts`);
 });
+
+test('items with ids keep their fields, although the schema sorts a list inside each', async () => {
+  const roles = z.array(z.string()).transform((all) => all.toSorted());
+  const old = [
+    { id: 1, roles: ['editor', 'admin'], phone: 'a' },
+    { id: 2, roles: ['viewer', 'editor'], phone: 'b' },
+  ];
+  const added = { id: 3, roles: [] };
+  assert.deepEqual(await updated(z.array(z.object({ id: n, roles })), old, (all) => [...all, added]), [...old, added]);
+});
