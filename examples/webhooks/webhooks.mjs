@@ -60,7 +60,7 @@ export function webhooksOf(store) {
       throw new JobError('the endpoint is disabled', { retry: false });
     }
     // The request exists already if this webhook's previous worker has stopped or died.
-    if (!(await requests.get(id))) await requests.add(value, { id, group: value.tenant });
+    if (!(await requests.get(id))) await requests.add(null, { id, group: value.tenant });
     const request = await requests.finished(id, { signal });
     await requests.remove(id);
 
@@ -70,10 +70,12 @@ export function webhooksOf(store) {
   }
 
   async function deliver(post = httpPost) {
-    const request = async ({ id, value }, { signal }) => {
-      if (!(await queue.get(id))) throw new Error('the webhook was removed');
+    const request = async ({ id }, { signal }) => {
+      const webhook = await queue.get(id);
+      if (!webhook) throw new Error('the webhook was removed');
+      const { url, event } = /** @type {{ url: string, event: unknown }} */ (webhook.value);
       try {
-        await post(value.url, value.event, signal, id);
+        await post(url, event, signal, id);
         return null;
       } catch (error) {
         if (!(error instanceof JobError)) throw error;

@@ -160,11 +160,14 @@ test('a webhook that is removed while it waits for its tenant is not sent', asyn
   void webhooks.deliver(async (url, event) => (url === HOOK ? delivered.add(url, event) : await sleep(store, 8_000)));
   await sendToAll('acme', 8, 1);
   const { id } = await webhooks.send('acme', HOOK, 0);
-  await webhooks.send('acme', HOOK, 1);
+  const wrong = await webhooks.send('acme', HOOK, 1, 'event');
   await store.clock.advance(1_000);
   await webhooks.queue.remove(id);
+  await store.clock.advance(1_000);
+  await webhooks.queue.remove(wrong.id);
+  await webhooks.send('acme', HOOK, 2, 'event');
   await store.clock.advance(2 * MINUTE_MS);
-  assert.deepEqual([...delivered], [[HOOK, [1]]]);
+  assert.deepEqual([...delivered], [[HOOK, [2]]]);
 });
 
 test('a graceful stop uses up no attempt', async () => {
