@@ -29,6 +29,8 @@ export interface ChangedRevision {
   readonly dateMs: number | undefined;
   /** Number of changes among the keys that were asked for. `keys` has the first few. */
   readonly count: number;
+  /** Number of deletions among them. */
+  readonly deleted: number;
   /** The kind that all these changes share, or `changed` if they differ. */
   readonly change: ChangedKey['change'];
   readonly keys: readonly ChangedKey[];
@@ -71,7 +73,13 @@ export function* changesOfKey(
     const isFull = revisions.length === limit || revisions.length * key.length >= RESULT_KEY_BYTES_MAX;
     if (isFull) return { revisions, next: revision };
     const changed = changedKey(view, version);
-    revisions.push({ ...authorshipOf(view, revision), count: 1, change: changed.change, keys: [changed] });
+    revisions.push({
+      ...authorshipOf(view, revision),
+      count: 1,
+      deleted: Number(isTombstone(version)),
+      change: changed.change,
+      keys: [changed],
+    });
   }
   return { revisions, next: undefined };
 }
@@ -97,11 +105,12 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
     if (view.spend(LOOKUP_WORK)) yield;
     const keys: ChangedKey[] = [];
     const kinds = new Set<ChangedKey['change']>();
-    let count = 0;
+    let [count, deleted] = [0, 0];
     for (const cursor = changes.cursor(revision, range, revision); cursor.version !== NO_VERSION; cursor.next()) {
       const { version } = cursor;
       const isShown = versions.compareKey(version, prefix) >= 0 && shown.has(versions.key(version));
       if (isShown) kinds.add(kindOf(view, version));
+      if (isShown && isTombstone(version)) deleted++;
       if (isShown && ++count <= LISTED_KEYS_MAX && keyBytes < RESULT_KEY_BYTES_MAX) {
         const changed = changedKey(view, version);
         keys.push(changed);
@@ -111,7 +120,7 @@ export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: Change
     }
 
     const [change = 'changed'] = kinds.size === 1 ? kinds : [];
-    if (count > 0) revisions.push({ ...authorshipOf(view, revision), count, change, keys });
+    if (count > 0) revisions.push({ ...authorshipOf(view, revision), count, deleted, change, keys });
   }
   return { revisions, next: undefined };
 }

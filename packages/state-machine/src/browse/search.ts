@@ -1,6 +1,6 @@
 /**
  * Finds a text in keys and values. Keys and values are bytes, so the search looks for the text's UTF-8 bytes, in either
- * case.
+ * case. It also finds the escapes that some programs write into JSON for characters beyond ASCII.
  */
 import { prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
@@ -18,7 +18,8 @@ import {
  * a millisecond.
  */
 const WINDOW_BYTES = 4096;
-const CHARACTER_BYTES_MAX = 4;
+/** The two JSON escapes of a surrogate pair. */
+const CHARACTER_BYTES_MAX = 12;
 
 export interface SearchQuery extends BrowseBounds {
   readonly prefix: Key;
@@ -109,7 +110,7 @@ class TextMatcher {
       const cases = [character.toLowerCase(), character.toUpperCase()].filter(
         ({ length }) => length === character.length,
       );
-      return `(?:${[...new Set([character, ...cases])].map(escapedBytes).join('|')})`;
+      return `(?:${[...new Set([character, ...cases])].map(patternOf).join('|')})`;
     });
     this.#view = view;
     this.#pattern = new RegExp(characters.join(''), 'g');
@@ -138,10 +139,15 @@ class TextMatcher {
   }
 }
 
-/** Returns a character's UTF-8 bytes as escapes of a regular expression. */
-function escapedBytes(character: string): string {
-  const code = character.charCodeAt(0);
-  return code < 0x80
-    ? `\\x${code.toString(16).padStart(2, '0')}`
-    : encodeURIComponent(character).replaceAll('%', '\\x');
+function hexOf(unit: string): string {
+  return unit.charCodeAt(0).toString(16).padStart(4, '0');
+}
+
+/** Returns a regular expression for a character's UTF-8 bytes, or its JSON escapes. */
+function patternOf(character: string): string {
+  if (character < '\x80') return `\\u${hexOf(character)}`;
+  const escapes = character
+    .split('')
+    .map((unit) => `\\\\u${hexOf(unit).replaceAll(/[a-f]/g, (digit) => `[${digit}${digit.toUpperCase()}]`)}`);
+  return `${encodeURIComponent(character).replaceAll('%', '\\x')}|${escapes.join('')}`;
 }

@@ -76,7 +76,7 @@ browserTest(
 );
 
 browserTest(
-  'a new key has the value as it was typed, and Escape asks before it discards the value',
+  'a new key has the value as it was typed, and Escape and Cancel can be undone',
   async ({ store, open }) => {
     const page = await open('keys?prefix=typed/');
     await button(page, 'New key').click();
@@ -84,9 +84,10 @@ browserTest(
     await editor(page).fill('{"a": 1}');
     await page.getByRole('radio', { name: 'JSON' }).click();
     await editor(page).fill('{\n "a": 1\n}');
-    for (let count = 0; count < 4; count++) await page.keyboard.press('Escape');
-    await page.getByText('Discard what you have typed?').waitFor();
-    await screenshot(page, 'keys-escape');
+    await page.keyboard.press('Escape');
+    await button(page, 'Undo').press('Enter');
+    await button(page, 'Cancel').press('Enter');
+    await button(page, 'Undo').press('Enter');
     await button(page, 'Create key').click();
     await holds(store, 'typed/a', '{\n "a": 1\n}');
   },
@@ -190,6 +191,7 @@ browserTest(
     });
     const page = await open('history?prefix=mixed/', { width: 1280 });
     await screenshot(page, 'history-list');
+    await row(page, '+6').getByText('1 deleted').waitFor();
     await row(page, '+6').getByText('Changed').click();
     await page.getByRole('region', { name: 'Details' }).getByText('root').waitFor();
     assert.match(await row(page, '+6').innerText(), /root\s+(?:now|.*ago)/);

@@ -139,7 +139,7 @@ browserTest('the web UI can create and delete a binary key, and edit a 1 MB valu
   const large = `${'a line of a large value\n'.repeat(43_690)}end`;
   await store.kv.put('large/text', large);
   const page = await open('keys?prefix=large/&key=large/text');
-  await page.getByRole('slider').press('End');
+  await button(page, 'Edit the whole value').click();
   await editor(page).press('Control+End');
   await editor(page).press('!');
   await button(page, 'Save…').click();

@@ -42,9 +42,12 @@ browserTest(
     await page.keyboard.press('Escape');
 
     // A button for paging counts each click.
-    await store.kv.put('kit-clicks', 'x'.repeat(200_000));
-    await doubleClick(page.getByRole('button', { name: 'Next part' }));
-    await page.getByText('Part 3 of').waitFor();
+    await Promise.all(Array.from({ length: 210 }, (_, at) => store.queue('kit-pages').add(at)));
+    await page.setViewportSize({ width: 1280, height: 2400 });
+    await page.evaluate(`location.hash = '#/queues?name=kit-pages'`);
+    await page.evaluate(`window.clicks = 0; document.addEventListener('click', () => window.clicks++)`);
+    await doubleClick(page.getByRole('button', { name: 'Next page' }));
+    assert.equal(await page.evaluate('window.clicks'), 2);
   },
   ['plain'],
 );

@@ -45,6 +45,9 @@ export function Modal(props: {
   );
 }
 
+/** The result of an action after which its dialog does not close. */
+export const STAY_OPEN: unique symbol = Symbol();
+
 export interface DialogProps {
   readonly title: ComponentChildren;
   readonly children?: ComponentChildren;
@@ -60,7 +63,7 @@ export interface DialogProps {
   readonly wide?: boolean | undefined;
   /** Content that stays in view above the buttons, as an error does. */
   readonly notice?: ComponentChildren;
-  /** Whether the user has typed something, which Escape discards only after a question. */
+  /** Whether the user has typed something, which Escape and Cancel discard only after a question. */
   readonly isDirty?: boolean | undefined;
 }
 
@@ -91,13 +94,14 @@ export function Dialog(props: DialogProps): VNode {
     (find('input, select, textarea') ?? find(danger ? 'footer button' : 'footer button:last-child'))?.focus();
   }, []);
 
+  const leave = isDirty ? (): void => setLeaving(true) : onClose;
   const submit = async (): Promise<void> => {
     setBusy(true);
     setLeaving(false);
     setError(undefined);
     try {
-      await onAction?.();
-      onClose();
+      if ((await onAction?.()) === STAY_OPEN) setBusy(false);
+      else onClose();
     } catch (failure) {
       // The user may have closed the dialog while its action ran.
       if (form.current === null) toast(messageOf(failure), { isError: true });
@@ -107,12 +111,7 @@ export function Dialog(props: DialogProps): VNode {
   };
 
   return (
-    <Modal
-      class={wide ? 'dialog wide' : 'dialog'}
-      labelledBy={id}
-      closesOutside={action === undefined}
-      onClose={isDirty ? () => setLeaving(true) : onClose}
-    >
+    <Modal class={wide ? 'dialog wide' : 'dialog'} labelledBy={id} closesOutside={action === undefined} onClose={leave}>
       <form
         ref={form}
         onSubmit={(event) => {
@@ -132,7 +131,7 @@ export function Dialog(props: DialogProps): VNode {
           </div>
         )}
         <footer>
-          <Button onClick={onClose}>{action === undefined ? 'Close' : 'Cancel'}</Button>
+          <Button onClick={leave}>{action === undefined ? 'Close' : 'Cancel'}</Button>
           {action !== undefined && (
             <Button submit kind={danger ? 'danger' : 'primary'} writes={writes} disabled={disabled || isBusy}>
               {action}

@@ -116,6 +116,12 @@ function TableRow<Row>(props: {
   );
 }
 
+/** The footer's buttons turn the page, and a new page is read from its top. */
+function showFirstRow({ target }: MouseEvent): void {
+  const table = (target as Element).closest('button')?.closest('.table');
+  table?.querySelector('tbody tr')?.scrollIntoView({ block: 'nearest' });
+}
+
 export function Table<Row>(table: TableProps<Row>): VNode {
   const { label, columns, rows, rowKey, selection, canSelect, empty, footer } = table;
   const [focused, setFocused] = useState<string | undefined>(undefined);
@@ -166,7 +172,11 @@ export function Table<Row>(table: TableProps<Row>): VNode {
           ))}
         </tbody>
       </table>
-      {footer && <div class="table-footer">{footer}</div>}
+      {footer && (
+        <div class="table-footer" onClickCapture={showFirstRow}>
+          {footer}
+        </div>
+      )}
       {selection && selection.keys.size > 0 && (
         <div class="selection" role="group" aria-label="Selected rows">
           <span>{formatNumber(selection.keys.size)} selected</span>

@@ -71,6 +71,8 @@ export interface Change extends Authorship {
   readonly revision: number;
   /** Number of changed keys, of which `keys` has the first few. */
   readonly count: number;
+  /** Number of deletions among them. */
+  readonly deleted: number;
   /** The kind that all these changes share, or `changed` if they differ. */
   readonly change: ChangeKind;
   readonly keys: readonly { readonly key: JsonBytes; readonly change: ChangeKind; readonly bytes: number }[];

@@ -23,6 +23,10 @@ export interface RestoredKeys {
   readonly lastRestored: number;
 }
 
+export function isConflict(error: unknown): error is CallError {
+  return error instanceof CallError && error.code === 'conflict';
+}
+
 function shortName(key: JsonBytes): string {
   const name = visibleText(key);
   return name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name;
@@ -88,7 +92,7 @@ export async function restore(
   } catch (error) {
     if (error instanceof Error && (total.restored > 0 || stop?.aborted)) {
       error.message = `The restore stopped after restoring ${formatCount(total.restored, 'key')}: ${error.message}`;
-    } else if (error instanceof CallError && error.code === 'conflict') {
+    } else if (isConflict(error)) {
       error.message = `Nothing was put back: ${error.message}`;
     }
     throw error;
@@ -133,27 +137,29 @@ export function toastWrite(text: string, revision: number, undoScope: Scope | un
 }
 
 /**
- * Saves a key. A conflict with the same value is no failure, because that value is usually the user's own, whose
- * response was lost. The page cannot prove that, so it offers no Undo then.
+ * Saves a key, and returns its revision. A conflict with the same value is no failure, because that value is usually
+ * the user's own, whose response was lost. The page cannot prove that, so it offers no Undo then.
  */
 export async function saveKey(
   name: JsonBytes,
   value: JsonBytes,
   condition: { readonly ifRevision: number; readonly seenRevision?: number | undefined },
   onConflict: (theirs: KeyDetails | undefined) => void,
-): Promise<void> {
+): Promise<number> {
   const key = toArgument(name);
   try {
     const { revision } = await call('keys/put', { key, value: toArgument(value), ...condition });
     const verb = condition.ifRevision === 0 ? 'Created' : 'Saved';
     toastWrite(`${verb} ${shortName(name)} as ${atRevision(revision)}.`, revision, { keys: [key] });
+    return revision;
   } catch (error) {
-    if (!(error instanceof CallError && error.code === 'conflict')) throw error;
+    if (!isConflict(error)) throw error;
     const { found } = await call('keys/get', { key });
     if (found?.value?.base64 !== value.base64) {
       onConflict(found);
       throw error;
     }
     toastWrite(`The key already has this value, since ${atRevision(found.modRevision)}.`, found.modRevision, undefined);
+    return found.modRevision;
   }
 }

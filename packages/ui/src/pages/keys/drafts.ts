@@ -1,6 +1,7 @@
 /** Unsaved edits. They outlast the panel, and end with the tab, so that no value is left on the disk. */
 import { signal } from '@preact/signals';
 import { session } from '../../common/session.js';
+import { toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
 import type { Edit } from './value-field.js';
@@ -41,4 +42,11 @@ export function setDraft(key: JsonBytes, draft: Draft | undefined): void {
   if (draft === undefined) next.delete(key.base64);
   else next.set(key.base64, draft);
   drafts.value = next;
+}
+
+/** Replaces the key's draft, and offers to bring it back. */
+export function discard(key: JsonBytes, next?: Draft): void {
+  const draft = drafts.value.get(key.base64);
+  setDraft(key, next);
+  if (draft) toast('Your edit was discarded.', { undo: () => discard(key, draft) });
 }

@@ -5,7 +5,7 @@ import { blocksOf, DIFF_MS_MAX } from './blocks.js';
 
 export type Format = 'text' | 'json' | 'hex';
 
-/** Characters or bytes beyond which a value is not formatted, and is shown in parts. */
+/** Characters or bytes beyond which a value is not formatted, and its editor opens only on request. */
 export const LARGE_VALUE_LENGTH = 100_000;
 /** Depth from which JSON is indented no further, so that a deeply nested value does not grow quadratically. */
 const DEPTH_MAX = 20;

@@ -69,7 +69,7 @@ function useChanges(place: KeyOrPrefix, revision: number | undefined): Resource<
 
 /** A narrow table has no columns for the author and the time, and shows them below the key. */
 function Keys({ change, hasUsers }: { readonly change: Change; readonly hasUsers: boolean }): VNode {
-  const { keys, count } = change;
+  const { keys, count, deleted } = change;
   return (
     <>
       <span class="keys-name">
@@ -77,6 +77,7 @@ function Keys({ change, hasUsers }: { readonly change: Change; readonly hasUsers
         {count > 1 && (
           <Pill title={keys.map(({ key }) => visibleText(key)).join('\n')}>+{formatNumber(count - 1)}</Pill>
         )}
+        {deleted > 0 && deleted < count && <Pill tone="bad">{formatNumber(deleted)} deleted</Pill>}
       </span>
       <span class="keys-authorship label">
         {hasUsers && <Author {...change} />}
@@ -94,7 +95,7 @@ function columnsOf(isOfKey: boolean, hasUsers: boolean): Column<Change>[] {
   const needs = isOfKey ? {} : ({ needs: 'medium' } as const);
   return [
     { title: 'Revision', width: 88, cell: ({ revision }) => formatNumber(revision) },
-    { title: 'Change', width: 96, cell: ({ change }) => <Kind kind={change} /> },
+    { title: 'Change', width: 104, cell: ({ change }) => <Kind kind={change} /> },
     ...(isOfKey ? [] : [{ title: 'Keys', cell: (change: Change) => <Keys change={change} hasUsers={hasUsers} /> }]),
     ...(hasUsers
       ? [{ title: 'By', ...(!isOfKey && { width: 120 }), ...needs, cell: (change: Change) => <Author {...change} /> }]

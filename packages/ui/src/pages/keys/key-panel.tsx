@@ -20,13 +20,12 @@ import {
   Panel,
   PropertyList,
   runWithErrorToast,
-  toast,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
 import { asParam, EMPTY_BYTES, ofBytes, ofText, toArgument } from './bytes.js';
 import { deleteKeys } from './deletions.js';
-import { type Draft, drafts, setDraft } from './drafts.js';
+import { type Draft, discard, drafts, setDraft } from './drafts.js';
 import { formatsOf } from './formats.js';
 import { useLiveReload } from './live.js';
 import { Author, atRevision, ChangeTime, samplesOf } from './parts.js';
@@ -193,16 +192,24 @@ function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; o
   );
 }
 
-/** Replaces the key's draft, and offers to bring it back. */
-function discard(name: JsonBytes, next?: Draft): void {
-  const draft = drafts.value.get(name.base64);
-  setDraft(name, next);
-  if (draft) toast('Your edit was discarded.', { undo: () => discard(name, draft) });
-}
-
 /** Returns what the editor holds: the value that Save would store, or else the text as it was typed. */
 function editedValueOf(edit: Edit): JsonBytes {
   return errorOf(edit) === undefined ? valueOf(edit) : ofText(edit.text);
+}
+
+/** A value on its way to the store, and the editor's draft at that moment. An uploaded value differs from it. */
+interface Saving {
+  readonly base: KeyDetails;
+  readonly value: JsonBytes;
+  readonly draft: Draft | undefined;
+}
+
+function settleDraft(name: JsonBytes, before: Draft | undefined, saved: KeyDetails): void {
+  const draft = drafts.value.get(name.base64);
+  if (draft === undefined || editedValueOf(draft.edit).base64 === saved.value?.base64) setDraft(name, undefined);
+  else if (draft === before) discard(name);
+  // The user has closed the dialog during the save, and typed on.
+  else setDraft(name, { ...draft, base: saved });
 }
 
 function Footer({
@@ -234,9 +241,8 @@ function Footer({
           icon="trash"
           label="Delete this key"
           writes={{ keys: [name] }}
-          onClick={async () =>
-            (await deleteKeys([{ key: name, modRevision: found.modRevision }])) && setDraft(name, undefined)
-          }
+          // A draft hides any later change, which the user has therefore not seen.
+          onClick={async () => (await deleteKeys([{ ...(draft?.base ?? found), key: name }])) && discard(name)}
         >
           Delete
         </Button>
@@ -247,15 +253,23 @@ function Footer({
 
 export function KeyPanel({ name, revision }: Props): VNode {
   const resource = useKey(name, revision);
-  const found = resource.data?.found;
   const isPast = revision !== undefined;
+  // The editor has this panel's own write at once, although the next read may take a while.
+  const [written, setWritten] = useState<KeyDetails | undefined>(undefined);
+  const read = resource.data;
+  const found = !isPast && read && written && written.modRevision > read.latest ? written : read?.found;
   const draft = isPast ? undefined : drafts.value.get(name.base64);
   const base = draft?.base ?? found;
   const value = useMemo(() => (draft ? editedValueOf(draft.edit) : (base?.value ?? EMPTY_BYTES)), [draft, base]);
 
-  const [saved, setSaved] = useState<{ base: KeyDetails; value: JsonBytes } | undefined>(undefined);
+  const [saved, setSaved] = useState<Saving | undefined>(undefined);
   const [clean, onEdit] = useEdit(name, base, isPast);
-  const review = (next: JsonBytes): void => setSaved(base && { base, value: next });
+  const review = (next: JsonBytes): void => setSaved(base && { base, value: next, draft });
+  const onSaved = (saving: Saving, modRevision: number): void => {
+    const version = { ...saving.base, value: saving.value, modRevision };
+    setWritten(version);
+    settleDraft(name, saving.draft, version);
+  };
 
   // The response to Save may be lost. The key then has the draft's value, and nothing is left to save.
   useEffect(() => {
@@ -264,7 +278,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
   }, [found?.modRevision]);
 
   // Without the present value, a save could not show what it replaces.
-  const onSave = isPast || resource.data === undefined ? undefined : review;
+  const onSave = isPast || read === undefined ? undefined : review;
   const actions = (
     <>
       {name.text !== undefined && <CopyButton text={name.text} label="Copy the key" />}
@@ -293,16 +307,17 @@ export function KeyPanel({ name, revision }: Props): VNode {
               />
             )}
             {draft && <ConcurrentChangeNotice draft={draft} found={found} />}
-            {found && <KeyMetadata found={found} loadedAt={resource.loadedAt} />}
+            {read?.found && <KeyMetadata found={read.found} loadedAt={resource.loadedAt} />}
           </>
         )}
       </Loaded>
       {saved && (
         <SaveDialog
           name={name}
-          {...saved}
+          base={saved.base}
+          value={saved.value}
           current={found}
-          onSettled={() => setDraft(name, undefined)}
+          onSaved={(modRevision) => onSaved(saved, modRevision)}
           onClose={() => setSaved(undefined)}
         />
       )}

@@ -35,14 +35,18 @@ function Value({ row }: { readonly row: SearchHit }): VNode {
     const [before, match, after] = row.inValue;
     const isCut = !rawOf(row.preview).startsWith(rawOf(before) + rawOf(match));
     return (
-      <span class="mono muted">
-        {isCut && '…'}
-        <Escaped value={before} />
+      <span class="mono muted keys-hit">
+        <span>
+          {isCut && '…'}
+          <Escaped value={before} />
+        </span>
         <mark>
           <Escaped value={match} />
         </mark>
-        <Escaped value={after} />
-        {row.isEndCut && '…'}
+        <span>
+          <Escaped value={after} />
+          {row.isEndCut && '…'}
+        </span>
       </span>
     );
   }

@@ -161,7 +161,7 @@ function SearchTable({
           </>
         );
 
-        const empty = isDone && (
+        const empty = isDone && listed.from === undefined && (
           <NothingFound title="Nothing found" onClear={() => setParams({ search: undefined, ...FIRST_PAGE })}>
             The search went through {count}.
           </NothingFound>

@@ -111,13 +111,16 @@ export function useSearch(
         in: where,
         revision,
         from: next && toArgument(next),
-        limit: PAGE_ROWS - hits.length,
+        // One more hit shows that there is a next page.
+        limit: PAGE_ROWS + 1 - hits.length,
       };
       const page = await call('keys/search', request, abort);
 
       const isDone = page.next === undefined || page.hits.length === request.limit;
       const [searched, latest] = [(found?.searched ?? 0) + page.searched, found?.latest ?? page.latest];
       found = { ...page, hits: [...hits, ...page.hits], searched, latest, isDone };
+      const beyond = found.hits[PAGE_ROWS];
+      if (beyond) found = { ...found, hits: found.hits.slice(0, PAGE_ROWS), searched: searched - 1, next: beyond.key };
       setPartial(found);
       if (isDone) return found;
     }

@@ -3,7 +3,8 @@ import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { revision } from '../../common/overview.js';
 import { setParams } from '../../common/route.js';
-import { Dialog, Field } from '../../kit/index.js';
+import { visibleText } from '../../common/text.js';
+import { Dialog, Field, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { asParam, EMPTY_BYTES, ofBytes, ofText } from './bytes.js';
 import { saveKey } from './changes.js';
@@ -24,6 +25,18 @@ export function openNewKey(prefix: JsonBytes): void {
   newKey.value = { ...nameIn(prefix, !isTypable(prefix)), edit: editOf(EMPTY_BYTES) };
 }
 
+function close(): void {
+  const typed = newKey.value;
+  newKey.value = undefined;
+  if (typed?.edit.text) toast('The new key was discarded.', { undo: () => (newKey.value = typed) });
+}
+
+function hintOf(key: JsonBytes, isHex: boolean): string | undefined {
+  if (!isTypable(key)) return 'This name has a line break or is not UTF-8, so it can be typed only in hex.';
+  const shown = visibleText(key);
+  return isHex || shown === key.text ? undefined : `This name has characters that cannot be seen: ${shown}`;
+}
+
 export function NewKey({ typed }: { readonly typed: TypedKey }): VNode {
   const { name, isHex, edit } = typed;
   const change = (changes: Partial<TypedKey>): unknown => (newKey.value = { ...typed, ...changes });
@@ -36,6 +49,7 @@ export function NewKey({ typed }: { readonly typed: TypedKey }): VNode {
     const [value, seenRevision] = [valueOf(edit), firstAttempt.revision];
     firstAttempt.revision ??= revision.peek();
     await saveKey(key, value, { ifRevision: 0, seenRevision }, () => (firstAttempt.revision = undefined));
+    if (newKey.value === typed) newKey.value = undefined;
     setParams(asParam('key', key));
   };
 
@@ -45,19 +59,10 @@ export function NewKey({ typed }: { readonly typed: TypedKey }): VNode {
       action="Create key"
       disabled={key.base64 === '' || error !== undefined}
       writes={key.base64 === '' || { keys: [key] }}
-      isDirty={edit.text !== ''}
       onAction={create}
-      onClose={() => (newKey.value = undefined)}
+      onClose={close}
     >
-      <Field
-        label="Key"
-        error={error}
-        hint={
-          isHex && !isTypable(key)
-            ? 'This name has a line break or is not UTF-8, so it can be typed only in hex.'
-            : undefined
-        }
-      >
+      <Field label="Key" error={error} hint={hintOf(key, isHex)}>
         <input
           class="mono"
           value={name}

@@ -3,11 +3,12 @@
  */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { Button, Dialog, KeyText, Notice } from '../../kit/index.js';
+import { Button, Dialog, KeyText, Notice, STAY_OPEN } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
-import { saveKey } from './changes.js';
+import { isConflict, saveKey } from './changes.js';
 import { Diff } from './diff.js';
+import { discard } from './drafts.js';
 import { atRevision } from './parts.js';
 
 interface Props {
@@ -17,8 +18,7 @@ interface Props {
   /** The version that the page saw last, or undefined if the key has been deleted. */
   readonly current: KeyDetails | undefined;
   readonly value: JsonBytes;
-  /** Called when the edit has been saved or given up. */
-  readonly onSettled: () => void;
+  readonly onSaved: (modRevision: number) => void;
   readonly onClose: () => void;
 }
 
@@ -47,11 +47,11 @@ function ThreeWayDiff({ base, current: theirs, value }: Pick<Props, 'base' | 'cu
   );
 }
 
-export function SaveDialog({ name, base, current, value, onSettled, onClose }: Props): VNode {
+export function SaveDialog({ name, base, current, value, onSaved, onClose }: Props): VNode {
   // The dialog does not follow live changes, so that a click never replaces a value that the user has not seen.
   const [theirs, setTheirs] = useState(current);
   const save = (): Promise<void> =>
-    saveKey(name, value, { ifRevision: theirs?.modRevision ?? 0 }, setTheirs).then(onSettled);
+    saveKey(name, value, { ifRevision: theirs?.modRevision ?? 0 }, setTheirs).then(onSaved);
 
   if (theirs?.modRevision === base.modRevision) {
     return (
@@ -63,7 +63,8 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
           </>
         }
         action="Save"
-        onAction={save}
+        // The dialog of the conflict takes this one's place, and needs no error beside it.
+        onAction={() => save().catch((error) => (isConflict(error) ? STAY_OPEN : Promise.reject(error)))}
         onClose={onClose}
       >
         <Diff before={base.value} after={value} />
@@ -72,8 +73,8 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
     );
   }
 
-  const discard = (): void => {
-    onSettled();
+  const giveUp = (): void => {
+    discard(name);
     onClose();
   };
   // The `key` prop below makes this a new dialog, whose focus is on Cancel: a second Enter must not replace the other
@@ -96,7 +97,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
       <Notice
         tone="warn"
         actions={
-          <Button small onClick={discard}>
+          <Button small onClick={giveUp}>
             Discard yours
           </Button>
         }

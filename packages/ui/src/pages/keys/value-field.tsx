@@ -1,8 +1,8 @@
 /** A text area for a value, with a switch between text, JSON and hex. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useId, useMemo, useRef, useState } from 'preact/hooks';
+import { useId, useMemo, useState } from 'preact/hooks';
 import { fromBase64, LAYOUT, piecesOf } from '../../common/text.js';
-import { Button, Code, Segmented, toast } from '../../kit/index.js';
+import { Button, Code, Escaped, Segmented, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { ofBytes, ofText } from './bytes.js';
 import {
@@ -19,6 +19,9 @@ import {
 
 /** The character that gives an emoji its colours. It has an effect that can be seen. */
 const EMOJI_STYLE = /(?<=\p{Extended_Pictographic})\ufe0f/gu;
+const PREVIEW_LENGTH = 1000;
+const PASTED_RETURNS =
+  'The browser has turned the pasted line ends from CRLF into LF. To keep them, use hex or a file.';
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
 
 /** An editor's state: the source value, its original text in one format (`shown`), and the user's current text. */
@@ -63,74 +66,22 @@ function hintOf(edit: Edit): string | undefined {
   return 'This value stays on one line, and keeps its spaces. To change them, edit it as text.';
 }
 
-/** Characters in one part of a large text. The number is a multiple of a line of hex. */
-const PART_LENGTH = 49 * 256;
-
-interface Part {
-  readonly text: string;
-  readonly index: number;
-  readonly count: number;
-  readonly go: (index: number) => void;
-  /** Returns the whole text with this part replaced. */
-  readonly replace: (text: string) => string;
-}
-
-/**
- * Cuts a large text into parts, because a browser needs seconds to lay out a megabyte. The cuts stay in place while the
- * user types.
- */
-function usePart(whole: string): Part {
-  const [wanted, go] = useState(0);
-  const cut = useRef({ whole: '', wanted, index: 0, count: 1, head: 0, tail: 0 });
-  if (cut.current.whole !== whole || cut.current.wanted !== wanted) {
-    const count = whole.length > LARGE_VALUE_LENGTH ? Math.ceil(whole.length / PART_LENGTH) : 1;
-    const index = Math.min(wanted, count - 1);
-    const startOf = (at: number): number =>
-      at * PART_LENGTH + (/[\udc00-\udfff]/.test(whole.charAt(at * PART_LENGTH)) ? 1 : 0);
-    const tail = index === count - 1 ? 0 : whole.length - startOf(index + 1);
-    cut.current = { whole, wanted, index, count, head: startOf(index), tail };
-  }
-
-  const { index, count, head, tail } = cut.current;
-  const replace = (text: string): string => {
-    cut.current.whole = whole.slice(0, head) + text + whole.slice(whole.length - tail);
-    return cut.current.whole;
-  };
-  return { text: whole.slice(head, whole.length - tail), index, count, go, replace };
-}
-
-function Parts({ part }: { readonly part: Part }): VNode {
+/** Stands in for the editor of a large value, because a browser needs seconds to lay out a megabyte. */
+function Preview(props: { readonly text: string; readonly isReadOnly: boolean; readonly onOpen: () => void }): VNode {
   return (
-    <div class="row label">
-      <Button
-        small
-        icon="left"
-        repeats
-        label="Previous part"
-        disabled={part.index === 0}
-        onClick={() => part.go(part.index - 1)}
-      />
-      <input
-        class="grow"
-        type="range"
-        aria-label="Part of the value"
-        min={1}
-        max={part.count}
-        value={part.index + 1}
-        onInput={(event) => part.go(event.currentTarget.valueAsNumber - 1)}
-      />
-      <Button
-        small
-        icon="right"
-        repeats
-        label="Next part"
-        disabled={part.index === part.count - 1}
-        onClick={() => part.go(part.index + 1)}
-      />
-      <span class="keys-part">
-        Part {part.index + 1} of {part.count}
-      </span>
-    </div>
+    <>
+      <div class="code">
+        <pre tabIndex={0}>
+          <Escaped value={props.text.slice(0, PREVIEW_LENGTH)} plain={LAYOUT} />…
+        </pre>
+      </div>
+      <div class="row label">
+        <span class="grow">This is only the start of a large value.</span>
+        <Button small onClick={props.onOpen}>
+          {props.isReadOnly ? 'Show' : 'Edit'} the whole value
+        </Button>
+      </div>
+    </>
   );
 }
 
@@ -176,10 +127,14 @@ export function ValueField(props: {
 
   const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);
-  const part = usePart(text);
+  const [isOpen, setOpen] = useState(false);
+  const isFolded = !isOpen && text === shown && text.length > LARGE_VALUE_LENGTH;
+  const [hasPastedReturns, setPastedReturns] = useState(false);
   const { source } = edit;
   const printable = useMemo(() => (isBinary(source) ? printableOf(fromBase64(source.base64)) : ''), [source]);
-  const note = error ?? (isReadOnly ? undefined : hintOf(edit));
+  const note =
+    error ??
+    (isReadOnly ? undefined : hasPastedReturns && format !== 'hex' && text !== shown ? PASTED_RETURNS : hintOf(edit));
 
   return (
     <div class="keys-value">
@@ -193,21 +148,25 @@ export function ValueField(props: {
         <span class="grow" />
         {actions}
       </div>
-      <textarea
-        aria-label="Value"
-        aria-invalid={error !== undefined || undefined}
-        aria-describedby={note && id}
-        class={isDirty ? 'dirty' : undefined}
-        rows={Math.min(20, Math.max(4, text.slice(0, 2000).split('\n').length + 1, Math.ceil(text.length / 60)))}
-        spellcheck={false}
-        autocapitalize="off"
-        readOnly={isReadOnly || wouldChange}
-        value={part.text}
-        onInput={(event) => onEdit({ ...edit, text: part.replace(event.currentTarget.value) })}
-      />
-      {part.count > 1 && <Parts part={part} />}
-      {printable === '' && <HiddenCharacters text={part.text} />}
-      {printable !== '' && text === shown && (
+      {isFolded ? (
+        <Preview text={text} isReadOnly={isReadOnly} onOpen={() => setOpen(true)} />
+      ) : (
+        <textarea
+          aria-label="Value"
+          aria-invalid={error !== undefined || undefined}
+          aria-describedby={note && id}
+          class={isDirty ? 'dirty' : undefined}
+          rows={Math.min(20, Math.max(4, text.slice(0, 2000).split('\n').length + 1, Math.ceil(text.length / 60)))}
+          spellcheck={false}
+          autocapitalize="off"
+          readOnly={isReadOnly || wouldChange}
+          value={text}
+          onPaste={({ clipboardData }) => clipboardData?.getData('text').includes('\r') && setPastedReturns(true)}
+          onInput={(event) => onEdit({ ...edit, text: event.currentTarget.value })}
+        />
+      )}
+      {!isFolded && <HiddenCharacters text={text} />}
+      {printable !== '' && format === 'hex' && text === shown && (
         <>
           <p class="label">Printable characters{isLarge && ' of the first 100 kB'}</p>
           <textarea aria-label="Printable characters" rows={8} readOnly value={printable} />
