@@ -49,7 +49,8 @@ export interface ClusterView {
   /** True if the connection to the member broke, and the member has acknowledged nothing since. */
   isUnreachable(id: MemberId): boolean;
   /**
-   * True for the leader itself, and for a still connected member that has acknowledged it since the request arrived.
+   * True for the leader itself, and for a still connected member that has acknowledged it since the request arrived,
+   * and has the entries that were committed by then.
    */
   isUp(id: MemberId): boolean;
   /** True for the leader itself, and for an active member that has been connected for STABLE_MS. */
@@ -319,7 +320,7 @@ function checkQuorum(view: ClusterView, removed: MemberId): RefusedPlan | undefi
   const up = voters.filter((id) => view.isUp(id)).length;
   const quorum = majorityOf(voters.length);
   if (up >= quorum) return undefined;
-  const message = `only ${up} of the ${voters.length} voters that would remain are up, but a quorum requires ${quorum}`;
+  const message = `only ${up} of the ${voters.length} voters that would remain are up to date and respond, but a quorum requires ${quorum}`;
   return { ...refused('configuration-refused', message), transient: 'silence' };
 }
 

@@ -54,6 +54,12 @@ export interface AdminHandlerDependencies {
 
 const timedOut: Failure = failure('timeout', 'rejected', 'timed out waiting for the request to complete');
 
+/** The tick and the commit index at which a request arrived. */
+interface Arrival {
+  readonly tick: number;
+  readonly commit: number;
+}
+
 export class AdminHandler {
   readonly #options: AdminHandlerOptions;
   readonly #deps: AdminHandlerDependencies;
@@ -62,8 +68,7 @@ export class AdminHandler {
    * tick.
    */
   #retries: AdminRequest[] = [];
-  /** When each request arrived. */
-  readonly #arrivalTicks = new WeakMap<AdminRequest, number>();
+  readonly #arrivals = new WeakMap<AdminRequest, Arrival>();
   /** Leadership transfer requests, which complete when another member becomes leader. */
   #transfers: AdminRequest[] = [];
   /** Requests to resubmit to the next leader once leadership has been transferred. */
@@ -254,18 +259,16 @@ export class AdminHandler {
    */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: TransientCause }): void {
     const { transient, failure: reason } = plan;
-    const sinceTick = transient === 'silence' ? this.#arrivalTick(request) : this.#leaderSinceTick;
+    const sinceTick = transient === 'silence' ? this.#arrivalOf(request).tick : this.#leaderSinceTick;
     const isEarly = this.#nowTick - sinceTick < this.#options.electionTicks;
     if (transient !== false && isEarly) this.#retries.push(request);
     else this.#deps.requests.end(request, reason);
   }
 
-  /** The tick at which the request arrived. */
-  #arrivalTick(request: AdminRequest): number {
-    const known = this.#arrivalTicks.get(request);
-    if (known !== undefined) return known;
-    this.#arrivalTicks.set(request, this.#nowTick);
-    return this.#nowTick;
+  #arrivalOf(request: AdminRequest): Arrival {
+    const arrival = this.#arrivals.get(request) ?? { tick: this.#nowTick, commit: this.#deps.raft.commit };
+    this.#arrivals.set(request, arrival);
+    return arrival;
   }
 
   #propose(request: AdminRequest, change: ConfigChange, about: MemberId, applied: () => void): void {
@@ -437,7 +440,7 @@ export class AdminHandler {
     const { memberId: self, electionTicks } = this.#options;
     // The followers of a new leader have had no time to acknowledge it.
     const isNew = this.#nowTick - this.#leaderSinceTick < electionTicks;
-    const askedTick = this.#arrivalTick(request);
+    const asked = this.#arrivalOf(request);
     const active = new Set(
       raft
         .status()
@@ -451,7 +454,9 @@ export class AdminHandler {
       config: state().config,
       isActive: (id) => id === self || active.has(id),
       isUnreachable: (id) => peers.isCutOff(id),
-      isUp: (id) => id === self || peers.hasAcknowledgedAfter(id, askedTick),
+      // A voter that stores nothing may still acknowledge heartbeats.
+      isUp: (id) =>
+        id === self || (peers.hasAcknowledgedAfter(id, asked.tick) && raft.core.matchOf(id) >= asked.commit),
       isStable: (id) => id === self || ((isNew || active.has(id)) && peers.connectedMs(id) >= STABLE_MS),
     };
   }

@@ -79,3 +79,21 @@ test('a failover and a rolling restart under writes report nothing', (t) => {
     ['role'],
   );
 });
+
+test('[M3] a healthy voter cannot be removed until the other one stores entries again', () => {
+  const { cluster, follower } = withFollowerBehind();
+  const healthy = cluster.followers.find((one) => one !== follower) as VirtualMember;
+  const remove = (): string => {
+    let outcome = '';
+    cluster.theLeader.replica?.administer({ kind: 'remove', id: healthy.id }, (result) => {
+      outcome = result.ok ? 'removed' : result.message;
+    });
+    cluster.until(() => outcome !== '', 10_000);
+    return outcome;
+  };
+  cluster.run(7_000);
+  assert.match(remove(), /only 1 of the 2 voters that would remain are up to date/);
+  cluster.network.setFaults('append', { drop: 0, duplicate: 0 });
+  cluster.catchUp();
+  assert.equal(remove(), 'removed');
+});
