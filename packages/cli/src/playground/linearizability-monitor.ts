@@ -11,6 +11,7 @@ import type { LinearizabilityVerdict } from '@quorate/ui/protocol/playground';
 /** Number of operations after which the clients switch to a new key. */
 export const KEY_OPERATIONS_MAX = 200;
 const NO_VERDICT: LinearizabilityVerdict = { kind: 'linearizable', operations: 0, violations: 0 };
+const NO_ORDER = 'No order of the operations explains what the clients have seen.';
 
 export interface MonitorOptions {
   readonly nowMs: () => number;
@@ -116,42 +117,32 @@ export class LinearizabilityMonitor {
         return false;
       }
 
-      const [evidence, violations] = [describeViolation(result.at, history), this.#verdict.violations + 1];
+      const { read, evidence } = findStaleRead(history) ?? { read: result.at, evidence: NO_ORDER };
+      const violations = this.#verdict.violations + 1;
       this.#verdict = { ...this.#verdict, kind: 'violation', violations, evidence };
       if (violations === 1) this.#options.onFirstViolation(evidence);
 
-      if (result.at.kind !== 'get') return false;
-      operations.delete(result.at);
+      if (read.kind !== 'get') return false;
+      operations.delete(read);
       this.#droppedCount += 1;
     }
   }
 }
 
-function valueOf({ kind, value, found }: Operation): string | null | undefined {
-  return kind === 'put' ? value : found;
-}
-
 /**
- * Describes the operation at which the checker failed, with an earlier operation that proves it stale, if there is one.
+ * Finds a read that began after the acknowledgement of a write which must have replaced its value, because that write
+ * began after the value's own was acknowledged. The checker may fail at another operation, which proves nothing alone.
  */
-function describeViolation(at: Operation, history: readonly Operation[]): string {
-  if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
-
-  const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
-  // Written values are unique. So if another value was seen after the read's value took effect, the read's value was
-  // permanently overwritten.
-  const ends = earlier.filter((one) => valueOf(one) === at.found).map(({ endedMs }) => endedMs);
-  const inEffectMs = at.found === null ? -Infinity : Math.min(...ends);
-  const proof = earlier.findLast(
-    (one) => one.invokedMs > inEffectMs && valueOf(one) !== at.found && valueOf(one) !== null,
-  );
-
-  const read = `A read from ${at.via} ${at.found === null ? 'found no value' : `returned ${at.found}`}`;
-  if (proof === undefined) return `${read}, and no order of the operations explains that.`;
-  const newer = valueOf(proof);
-  const fact = proof.kind === 'put' ? `the write of ${newer} had been acknowledged` : `${newer} had been read`;
-  const evidence = `${read}, although ${fact} ${Math.ceil(at.invokedMs - proof.endedMs)} ms earlier.`;
-  if (at.found === null) return evidence;
-  const order = Number(newer) < Number(at.found) ? ' Their writes overlapped, and the lower number came last.' : '';
-  return `${evidence} By then, ${newer} had replaced ${at.found}.${order}`;
+function findStaleRead(history: readonly Operation[]): { read: Operation; evidence: string } | undefined {
+  const writes = history.filter(({ kind, outcome }) => kind === 'put' && outcome === 'ok');
+  for (const read of history.filter(({ kind, outcome }) => kind === 'get' && outcome === 'ok')) {
+    const writtenMs =
+      read.found === null ? -Infinity : (writes.find(({ value }) => value === read.found)?.endedMs ?? Infinity);
+    const newer = writes.findLast(({ invokedMs, endedMs }) => invokedMs > writtenMs && endedMs < read.invokedMs);
+    if (newer === undefined) continue;
+    const result = read.found === null ? 'found no value' : `returned ${read.found}`;
+    const proof = `the write of ${newer.value} had been acknowledged ${Math.ceil(read.invokedMs - newer.endedMs)} ms earlier`;
+    return { read, evidence: `A read from ${read.via} ${result}, although ${proof}.` };
+  }
+  return undefined;
 }

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KEY_OPERATIONS_MAX, LinearizabilityMonitor } from '../../src/playground/linearizability-monitor.js';
 
+const NO_ORDER = 'No order of the operations explains what the clients have seen.';
+
 /** Makes a judge whose clock advances by 10 ms at each reading. */
 function setUp() {
   let [nowMs, keys] = [0, 0];
@@ -29,13 +31,12 @@ test('a stale read is reported as a violation with evidence, and checking contin
   write(1);
   write(2);
   read(1);
-  const first =
-    'A read from node2 returned 1, although the write of 2 had been acknowledged 10 ms earlier. By then, 2 had replaced 1.';
+  const first = 'A read from node2 returned 1, although the write of 2 had been acknowledged 10 ms earlier.';
   assert.deepEqual(verdict(), { kind: 'violation', operations: 3, violations: 1, evidence: first });
   read(2, 'node3');
   assert.equal(verdict().violations, 1);
   read(null);
-  const second = 'A read from node2 found no value, although 2 had been read 10 ms earlier.';
+  const second = 'A read from node2 found no value, although the write of 2 had been acknowledged 50 ms earlier.';
   assert.deepEqual(verdict(), { kind: 'violation', operations: 5, violations: 2, evidence: second });
   assert.deepEqual(reported, [first]);
 
@@ -50,11 +51,25 @@ test('reads that disagree on the order of concurrent writes violate linearizabil
   const { judge, read, verdict } = setUp();
   for (const value of ['1', '2']) judge.begin('node1', value);
   for (const found of [2, 1, 2]) read(found);
-  assert.equal(
-    verdict().evidence,
-    'A read from node2 returned 2, although 1 had been read 10 ms earlier. By then, 1 had replaced 2. ' +
-      'Their writes overlapped, and the lower number came last.',
-  );
+  assert.equal(verdict().evidence, NO_ORDER);
+});
+
+test('the evidence names the stale read, and never a read that only contradicts it', () => {
+  const { judge, write, read, verdict } = setUp();
+  write(525);
+  write(526);
+  read(525, 'node3');
+  read(526);
+  assert.match(verdict().evidence ?? '', /^A read from node3 returned 525, although the write of 526 had been ack/);
+  assert.equal(verdict().violations, 1);
+
+  // Here the lower number may have come last, so neither read is proven to be stale.
+  judge.restart();
+  const slow = judge.begin('node1', '527');
+  write(528);
+  judge.end(slow, 'ok');
+  for (const found of [527, 528]) read(found);
+  assert.equal(verdict().evidence, NO_ORDER);
 });
 
 test('reading the value of a write that definitely failed is a linearizability violation', () => {
@@ -67,7 +82,7 @@ test('reading the value of a write that definitely failed is a linearizability v
   assert.equal(verdict().kind, 'linearizable');
   write(3, 'rejected');
   read(3);
-  assert.equal(verdict().evidence, 'A read from node2 returned 3, and no order of the operations explains that.');
+  assert.equal(verdict().evidence, NO_ORDER);
 });
 
 test("the checker discards an old key's history once all operations on that key have finished", () => {

@@ -78,7 +78,7 @@ tabTest('the playground cluster recovers from every fault injected through the w
   await control('Isolate node3').click();
   await page.getByRole('radio', { name: 'Serializable reads' }).click();
   await page
-    .getByText(/^A read from node3 (returned (\d+), although .* had replaced \2\.|found no value)/)
+    .getByText(/^A read from node3 (returned \d+|found no value), although the write of \d+ had been acknowledged/)
     .first()
     .waitFor();
   assert.match(await verdict.innerText(), /^Not linearizable/);
