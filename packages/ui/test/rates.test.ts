@@ -100,7 +100,10 @@ test('the health summary states how many failures the cluster tolerates', () => 
 
 test('the UI warns when removing a running member would leave the cluster without a quorum', () => {
   const degraded = clusterOf(3, 2, 'degraded');
-  assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /so all writes will stop/);
+  assert.match(
+    quorumAfter(degraded, { contact: 'answering' } as MemberView, -1),
+    /too few of them work to commit a write/,
+  );
   assert.match(
     quorumAfter(degraded, { contact: 'unreachable' } as MemberView, -1),
     /2 voters with a quorum of 2, and then tolerates no failure/,

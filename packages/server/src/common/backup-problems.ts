@@ -55,7 +55,9 @@ export function redactLocation(backup: BackupStatus): BackupStatus {
   return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
 }
 
-function pendingText({ state, pendingMs }: BackupStatus): string {
+function pendingText({ state, pendingMs, uploads }: BackupStatus): string {
+  // A member counts from its start, so before its first upload the writes may be much older.
+  if (pendingMs > 0 && uploads === 0) return 'writes of unknown age wait';
   if (pendingMs > 0) return `${Math.ceil(pendingMs / 1000)} s of writes wait`;
   // Say "all writes are uploaded" only in the state `ok`, because operators take it to mean that a restore would work.
   return state === 'ok' ? 'all writes are uploaded' : state;

@@ -20,7 +20,7 @@ import {
 } from './problems.js';
 
 /** A member that lags by at least this many log entries makes the cluster unhealthy. */
-const LAG_MAX = 10_000;
+export const LAG_MAX = 10_000;
 /** Live data above this share of the quota makes the cluster unhealthy. The leader compacts the history instead. */
 const QUOTA_SHARE_MAX = 0.8;
 /** Two days, so that a daily `quorate backup verify` may fail once without a warning. */

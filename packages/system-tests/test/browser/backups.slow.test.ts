@@ -1,9 +1,13 @@
 /** Tests what the pages Backups and Overview say about a continuous backup, and to whom. */
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { connect } from '@quorate/client';
 import { STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { optionalTool } from '@quorate/testkit/common/tools';
+import { quorate } from '@quorate/testkit/servers/command-line';
 import { startS3Server } from '@quorate/testkit/servers/s3';
 import { startCluster } from '../common/support.js';
 import { goTo, press, sees } from './actions.js';
@@ -90,3 +94,27 @@ tabTest('a backup is shown as stopped under a leader without settings, and then 
   assert.doesNotMatch(await page.innerText('main'), /if-empty/);
   await screenshot(page, 'backup-ended');
 });
+
+tabTest(
+  "a young backup's Restore command works, and a restart does not make old writes young",
+  async ({ t, openUrl }) => {
+    const { url, env } = backupSettings();
+    const cluster = await startCluster({ size: 1, env: { ...STEADY_ENV, ...env } });
+    t.after(() => cluster.stop());
+    const member = cluster.member('node1');
+    const page = await openUrl(`http://${member.address}/ui/#/backups`);
+    await untilState(page, /Working/);
+    await page.getByRole('tab', { name: 'Restore' }).click();
+    await sleep(1_000);
+    const pasted = await quorate((await page.locator('pre').innerText()).split(' ').slice(1), env);
+    assert.equal(pasted.code, 0, pasted.err);
+
+    renameSync(fileURLToPath(url), path.join(cluster.folder, 'unmounted'));
+    await using store = await connect(member.address);
+    await store.kv.put('a', '');
+    await sees(page, /s of writes not yet uploaded/);
+    await member.kill();
+    member.start();
+    await sees(page, 'writes of unknown age not yet uploaded');
+  },
+);

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '@quorate/client';
+import { connect, op } from '@quorate/client';
 import { type JoinResult, open as openMember } from '@quorate/member';
 import { expressPage } from '@quorate/server/page';
 import { type ProcessCluster, STEADY_ENV, waitUntil } from '@quorate/testkit';
@@ -16,7 +16,7 @@ import { startCluster } from '../common/support.js';
 import { isWhole, startPlayground } from '../playground/running.js';
 import { goTo, press, sees, signalOf } from './actions.js';
 import { backupSettings } from './backup-settings.js';
-import { browserTest, type Page, screenshot, tabTest } from './harness.js';
+import { browserTest, type Page, screenshot, tabTest, type Visit } from './harness.js';
 import { pageOf } from './page-command.js';
 
 /** Milliseconds after which no screen may show its old state. */
@@ -128,7 +128,8 @@ tabTest("the playground's other screens do not vouch for dead members", async ({
   }
 });
 
-tabTest('a follower that stores no writes does not count towards the tolerance', async ({ t, openUrl }) => {
+/** Starts three members. The others reach node3 through `link`. */
+async function withLinkedFollower({ t, openUrl }: Visit) {
   const cluster = await startCluster({ size: 2, env: STEADY_ENV });
   t.after(() => cluster.stop());
   const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
@@ -143,6 +144,32 @@ tabTest('a follower that stores no writes does not count towards the tolerance',
   const leader = await cluster.leader();
   const page = await openUrl(`http://${leader.address}/ui/`);
   await sees(page, 'the cluster tolerates one failure');
+  return { link, leader, page };
+}
+
+tabTest('a follower that is far behind does not count towards the tolerance', async (visit) => {
+  const { link, leader, page } = await withLinkedFollower(visit);
+  link.bytesPerSecond = 20_000;
+  await using store = await connect(leader.address);
+  const write = () =>
+    store
+      .txn()
+      .do(op.put('behind', 'v'.repeat(500)))
+      .commit();
+  for (let round = 0; round < 12; round++) await Promise.all(Array.from({ length: 1_000 }, write));
+  await sees(page, /node3 is [\d,]+ entries behind/);
+  await sees(page, 'the cluster tolerates no further failure');
+
+  await page.setViewportSize({ width: 1280, height: 800 });
+  const row = page.getByRole('table', { name: 'Members' }).getByRole('row', { name: /^node3/ });
+  await row.locator('.status.warn').waitFor();
+  const lag = row.getByRole('cell', { name: /entries, / });
+  assert.ok(await lag.evaluate((cell) => cell.scrollWidth <= cell.clientWidth), "the lag's age is not cut");
+  await screenshot(page, 'follower-behind');
+});
+
+tabTest('a follower that stores no writes is no spare, so no healthy voter can be removed', async (visit) => {
+  const { link, leader, page } = await withLinkedFollower(visit);
   link.chunkBytesMax = 6_000;
   await using store = await connect(leader.address);
   await store.kv.put('large', 'v'.repeat(30_000));
@@ -158,7 +185,10 @@ tabTest('a follower that stores no writes does not count towards the tolerance',
     .getByRole('row', { name: /^node1/ })
     .press('Enter');
   await press(page, 'Remove');
-  await page.getByRole('dialog').getByText('all writes will stop').waitFor();
+  await page.getByRole('dialog').getByText('too few of them work').waitFor();
+  await press(page, 'Remove node1');
+  await page.getByRole('alert').getByText('only 1 of the 2 voters that would remain').waitFor();
+  await store.kv.put('after', '');
 });
 
 browserTest('a page whose member is gone links to the same view at the others', async ({ site, open }) => {

@@ -37,7 +37,12 @@ export function assessHealth(
   const views = round.members.flatMap(({ report, isCurrent }) =>
     report ? { ...report.status, isOld: !isCurrent, givesWay: report.server?.givesWay, diskHang: report.diskHang } : [],
   );
-  const check = status.members.length > 1 || status.check?.result !== 'not-checked' ? status.check : undefined;
+  // A lone member has nothing to compare with, and one that is joining has no data yet.
+  const isComparable =
+    (status.check?.members.length ?? 0) > 1 &&
+    status.members.length > 1 &&
+    !members.some((one) => one.promoteWhenCaughtUp);
+  const check = isComparable || status.check?.result !== 'not-checked' ? status.check : undefined;
   const { stalls, refusals, faults, advisories } = problemsOf(views, check, nameOf);
   const warnings = [...unreachableProblems(members, status.name), ...members.flatMap(silenceProblems), ...faults];
   const notes = advisories.map((one) => (isFirstStart(one) ? { ...one, title: 'the cluster has started empty' } : one));

@@ -6,6 +6,7 @@ import type { MemberReport } from '@quorate/member/serving';
 import type { MemberStats, MemberView, Overview } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { lagOf } from '../../common/problems.js';
+import { LAG_MAX } from '../../common/verdict.js';
 import { assessHealth } from './health.js';
 import { leaderOf, leadershipsOf } from './leaderships.js';
 import { backupViewOf, checkViewOf } from './operations.js';
@@ -47,6 +48,7 @@ export function overviewOf(round: PollRound): Overview {
 
 function viewOf(member: PolledMember, round: PollRound, leaderId: number | undefined): MemberView {
   const { info, contact, version, report } = member;
+  const lag = memberLag(member, round, leaderId);
   return {
     id: memberIdText(info.id),
     name: memberNameLookup(round)(info.id),
@@ -61,7 +63,8 @@ function viewOf(member: PolledMember, round: PollRound, leaderId: number | undef
       round.members.some((other) => other.report?.status.stuckFollowers?.includes(info.name)),
     lastSeenAgoMs: contact === 'silent' || contact === 'unreachable' ? lastSeenAgoMs(member, round) : undefined,
     protocolVersion: version,
-    lag: memberLag(member, round, leaderId),
+    lag,
+    isBehind: (lag ?? 0) >= LAG_MAX,
     figures: report && statsOf(report),
   };
 }

@@ -1,7 +1,7 @@
 /** Backups: how current the continuous backup is, what it can restore, and whether a restore has been tested. */
 import type { ComponentChildren, VNode } from 'preact';
 import { connection } from '../../common/connection.js';
-import { formatAge, formatNumber, formatSize, formatTime } from '../../common/format.js';
+import { formatAge, formatNumber, formatSize } from '../../common/format.js';
 import { isLive } from '../../common/overview.js';
 import {
   CodeSamples,
@@ -57,8 +57,10 @@ function uploadStateOf({ members, leaderId }: Overview): { tone: Tone; value: st
   }
   if (figures.backup === undefined) return { tone: 'bad', value: 'Stopped', note: 'the leader has no backup settings' };
 
-  const { state, pendingMs } = figures.backup;
-  const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes not yet uploaded`;
+  const { state, pendingMs, uploadedBytes } = figures.backup;
+  // A member counts from its start, so before its first upload the writes may be much older.
+  const writes = uploadedBytes === 0 ? 'writes of unknown age' : `${formatAge(pendingMs)} of writes`;
+  const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${writes} not yet uploaded`;
   // Only the member knows its upload interval, so only the member can call a backup late.
   const [tone, value] = state === 'ok' && pending ? (['accent', 'Uploading'] as const) : STATES[state];
   return { tone, value, note: pending ?? (state === 'ok' && 'up to date') };
@@ -119,9 +121,10 @@ function stateOf({ figures }: MemberView, overview: Overview): ComponentChildren
   return <Status tone={ownTone}>{word}</Status>;
 }
 
-function Commands({ backup: { lastUploadMs } }: { readonly backup: BackupView }): VNode {
+function Commands({ backup: { lastUploadMs = Date.now(), earliestMs = 0 } }: { readonly backup: BackupView }): VNode {
   // The example is rounded to the minute, so that it does not change while somebody selects it.
-  const moment = formatTime(lastUploadMs ?? Date.now(), 'utc').replace(/ (\d\d:\d\d).*/, 'T$1:00Z');
+  const momentMs = Math.max(lastUploadMs - (lastUploadMs % 60_000), 1000 * Math.ceil(earliestMs / 1000));
+  const moment = new Date(momentMs).toISOString().replace('.000', '');
   const samples = {
     Rehearse: 'quorate backup verify',
     List: 'quorate backup list',

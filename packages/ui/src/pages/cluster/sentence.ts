@@ -13,8 +13,8 @@ export function isInBucket({ members }: Overview): boolean {
   return members.some(({ figures }) => figures?.backup?.isInBucket);
 }
 
-function storesWrites({ contact, isStuck }: MemberView): boolean {
-  return contact !== 'unreachable' && contact !== 'silent' && !isStuck;
+function storesWrites({ contact, isStuck, isBehind }: MemberView): boolean {
+  return contact !== 'unreachable' && contact !== 'silent' && !isStuck && !isBehind;
 }
 
 function workingVoters({ members }: Overview): number {
@@ -50,6 +50,6 @@ export function quorumAfter(overview: Overview, member: MemberView, change: 1 | 
   const voters = overview.health.voters + change;
   const quorum = Math.floor(voters / 2) + 1;
   const spare = workingVoters(overview) + (storesWrites(member) ? change : 0) - quorum;
-  const result = spare < 0 ? 'too few of them work, so all writes will stop' : `then ${tolerance(spare)}`;
+  const result = spare < 0 ? 'too few of them work to commit a write' : `then ${tolerance(spare)}`;
   return `The cluster will have ${formatCount(voters, 'voter')} with a quorum of ${quorum}, and ${result}.`;
 }
