@@ -86,12 +86,7 @@ export function programOf(
     .version(QUORATE_VERSION, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .exitOverride()
-    .configureOutput({
-      writeOut: (text) => io.out(text),
-      writeErr: (text) => io.err(text),
-      // The value of an unknown option may be a secret, as in etcdctl's --password=….
-      outputError: (text, write) => write(text.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'")),
-    })
+    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.err(text) })
     .addHelpText('after', EXIT_CODES)
     .addHelpText('after', MANUAL)
     .addHelpText(
@@ -169,10 +164,19 @@ const HINTS: Readonly<Record<string, string>> = {
     "--bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
 };
 
-/** Adds a hint about --help to each command's usage errors. */
+const DASH_HINT = '(if it is an argument, put -- before it, and all options before the --)\n';
+
+/** Adds a hint about --help to each command's usage errors, and one about `--` where an argument may be meant. */
 function addHelpHints(command: Command, path: string): void {
   const hint = HINTS[path.split(' ')[1] ?? ''] ?? '';
   command.showHelpAfterError(`(see ${path} --help${hint})`);
+  command.configureOutput({
+    outputError: (text, write) => {
+      // The value of an unknown option may be a secret, as in etcdctl's --password=….
+      write(text.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'"));
+      if (text.startsWith('error: unknown option') && command.registeredArguments.length > 0) write(DASH_HINT);
+    },
+  });
   for (const one of command.commands) addHelpHints(one, `${path} ${one.name()}`);
 }
 
