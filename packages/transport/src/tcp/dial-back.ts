@@ -1,6 +1,7 @@
 /**
  * Dial-back: a fallback for stale DNS. A link also dials the IP address from which its peer has connected. A restarted
- * pod has a new address, and dials the other members long before their DNS caches learn it.
+ * pod has a new address, and dials the other members long before their DNS caches learn it. The member keeps these
+ * addresses across its own restart, because two pods that restart one after the other both have stale names.
  *
  * The IP address replaces only the DNS lookup. The port, the name that the certificate must have, and the handshake
  * stay the same.
@@ -15,7 +16,7 @@ import { clearTimer, realSetTimeout } from '@quorate/io/node';
 const HEAD_START_MS = 250;
 
 export interface DialBackOptions {
-  /** Returns the IP address of the peer's newest open connection to this member, if the peer has a host name. */
+  /** Returns the IP address from which the peer last connected to this member, if the peer has a host name. */
   readonly peerSourceIp: () => string | undefined;
   readonly dial: (ip: string) => Socket;
   readonly timeoutMs: number;
