@@ -9,6 +9,8 @@ export const COSTLY_BYTES = 1024;
 const ITERATION_BUDGET_MS = 10;
 /** Minimum bytes charged per socket read, because each read has a fixed overhead. */
 const READ_BYTES_MIN = 64;
+/** Maximum number of connections that may overtake a spent budget in one event-loop iteration. */
+const OVERTAKING_MAX = 64;
 
 export class EventLoopBudget {
   /** Whether this event-loop iteration's time budget is spent. CPU-heavy work must then call wait(). */
@@ -27,11 +29,12 @@ export class EventLoopBudget {
 
   /**
    * Returns whether a connection may parse its input now. The caller must pass every read's duration to spend(),
-   * because tiny pieces make any input costly. After the budget is spent, each connection may still parse a few bytes,
-   * so that probes and single requests overtake a flood.
+   * because tiny pieces make any input costly. After the budget is spent, OVERTAKING_MAX connections may still parse
+   * a few bytes each, so that probes and single requests overtake a flood, but thousands of small requests do not.
    */
   admits(connection: object, bytes: number): boolean {
     if (!this.isSpent) return true;
+    if (this.#bytesOverBudget.size >= OVERTAKING_MAX && !this.#bytesOverBudget.has(connection)) return false;
     const total = (this.#bytesOverBudget.get(connection) ?? 0) + Math.max(bytes, READ_BYTES_MIN);
     this.#bytesOverBudget.set(connection, total);
     return total < COSTLY_BYTES;

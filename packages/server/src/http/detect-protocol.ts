@@ -1,5 +1,6 @@
 /** Detects the protocol of a connection, so that one port serves HTTP/1.1, HTTP/2 and TLS. */
 import type { Socket } from 'node:net';
+import { throttleFirstRead } from './input-throttle.js';
 
 /** The beginning of HTTP/2's preface (RFC 9113 3.4). No HTTP/1.1 request starts with these bytes. */
 const PREFACE_START = Buffer.from('PRI ', 'latin1');
@@ -28,7 +29,7 @@ export function detectProtocol(
   };
   const hangUp = (): void => socket.destroySoon();
 
-  const read = (): void => {
+  const read = throttleFirstRead(socket, () => {
     const chunk = socket.read() as Buffer | null;
     if (chunk === null) return;
     head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
@@ -38,7 +39,7 @@ export function detectProtocol(
 
     cleanUp();
     onDetected(isHttp2 ? 'http2' : head[0] === TLS_HANDSHAKE ? 'tls' : 'http1', head);
-  };
+  });
 
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.on('readable', read);

@@ -1,4 +1,4 @@
-/** Limits the memory and CPU time that a client can consume by sending tiny chunks. */
+/** Limits the memory and CPU time that input takes at once, if it comes in tiny chunks or on thousands of connections. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { EventLoopBudget } from '@quorate/grpc/serving';
@@ -7,12 +7,21 @@ import { GatheredBytes } from './gathered-bytes.js';
 /** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */
 const parseBudget = new EventLoopBudget();
 
-/**
- * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse
- * the reads of all connections in one iteration. Call this once node:http serves the socket.
- */
+type DataListener = (bytes: Buffer) => void;
+
+/** Throttles node:http's parser. Call this once node:http serves the socket. */
 export function throttleParsing(socket: Socket): void {
-  const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
+  const parse = socket.listeners('data').at(-1) as DataListener;
+  // A listener for data makes node:http give up its direct path from the socket to the parser.
+  socket.off('data', parse).on('data', throttled(socket, parse));
+}
+
+/**
+ * Wraps a socket's listener for data, so that parsing is spread over iterations of the event loop. One read can hold
+ * ten thousand chunks, and Node.js reads all connections in one iteration. Input that must wait goes back into the
+ * socket, which emits it again.
+ */
+export function throttled(socket: Socket, parse: DataListener): DataListener {
   let isWaiting = false;
   const proceed = (): void => {
     isWaiting = false;
@@ -20,8 +29,7 @@ export function throttleParsing(socket: Socket): void {
     socket.resume().read();
   };
 
-  // A listener for data makes node:http give up its direct path from the socket to the parser.
-  socket.off('data', parse).on('data', (bytes: Buffer) => {
+  return (bytes) => {
     if (socket.destroyed) return;
     if (!isWaiting && parseBudget.admits(socket, bytes.length)) {
       const begunMs = performance.now();
@@ -32,7 +40,25 @@ export function throttleParsing(socket: Socket): void {
       if (!isWaiting) parseBudget.wait(proceed);
       isWaiting = true;
     }
-  });
+  };
+}
+
+/**
+ * Like throttled(), for the `readable` listener that sets up a connection. That takes longer than a request, and
+ * thousands of connections may send their first bytes at once.
+ */
+export function throttleFirstRead(socket: Socket, read: () => void): () => void {
+  let isWaiting = false;
+  const proceed = (): void => {
+    if (socket.destroyed) return;
+    isWaiting = !parseBudget.admits(socket, 0);
+    if (isWaiting) return parseBudget.wait(proceed);
+
+    const begunMs = performance.now();
+    read();
+    parseBudget.spend(performance.now() - begunMs);
+  };
+  return () => void (isWaiting || proceed());
 }
 
 /** The part of a socket's handle that stops its reads. `reading` is what the socket itself wants. */

@@ -12,6 +12,7 @@ import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import onDemand from '../common/on-demand.cjs';
 import type { ListedDeadline } from './deadlines.js';
 import { callHandler, type Exchange, type ExchangeDependencies } from './exchange.js';
+import { throttled } from './input-throttle.js';
 import { Peer } from './peer.js';
 import { type PlainFields, type PlainRequest, parsePlainRequest } from './plain-request.js';
 import { connectionSlotOf, type HttpReservations } from './reservations.js';
@@ -35,6 +36,7 @@ export class PlainConnection {
   readonly #socket: Socket;
   readonly #onDetach: (isOpen: boolean) => void;
   readonly #peer: Peer;
+  readonly #serveThrottled: (bytes: Buffer) => void;
   #fields: PlainFields | undefined;
   #currentExchange: PlainExchange | undefined;
   /** The memory reservation of the current request. */
@@ -54,6 +56,7 @@ export class PlainConnection {
     this.#onDetach = onDetach;
     this.#socket = socket;
     this.#peer = new Peer(socket);
+    this.#serveThrottled = throttled(socket, (bytes) => this.#serve(bytes));
     socket.on('data', this.#onData);
     socket.on('end', this.#onEnd);
     socket.on('close', this.#onClose);
@@ -83,7 +86,10 @@ export class PlainConnection {
       this.#putBack(bytes);
       return;
     }
+    this.#serveThrottled(bytes);
+  };
 
+  #serve(bytes: Buffer): void {
     const request = parsePlainRequest(bytes, this.#fields, this.#peer);
     if (
       request === undefined ||
@@ -108,7 +114,7 @@ export class PlainConnection {
     this.#currentExchange = new PlainExchange(this.#deps, this, request, this.#reservation);
     if (typeof reservation === 'string') this.#currentExchange.refuse(responses.busy(reservation));
     else this.#deps.exchange(this.#currentExchange);
-  };
+  }
 
   /** A request that has arrived whole is evicted only once its response stays unread. */
   evict(): void {
