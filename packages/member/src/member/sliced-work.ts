@@ -4,6 +4,9 @@
  *
  * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a
  * client has several tasks, those tasks take turns too.
+ *
+ * Turns alone would finish nothing under overload: thousands of tasks would all be half done at their deadlines. So
+ * every second slice goes to one task until that task has finished. It is the newest one, which has the most time left.
  */
 import { nextIteration, systemClock } from '@quorate/io/node';
 
@@ -14,6 +17,11 @@ import { nextIteration, systemClock } from '@quorate/io/node';
  */
 const BUDGET_MS_MIN = 0.1;
 const BUDGET_MS_MAX = 0.5;
+/**
+ * Maximum number of slices that an iteration runs beyond its time budget: one for each request that did not get its
+ * first slice. Otherwise a member would spend nearly all its time on taking in a flood, and hardly any on serving it.
+ */
+const OWED_SLICES_MAX = 64;
 /**
  * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one
  * time slice without queueing.
@@ -26,9 +34,20 @@ const IN_PROCESS_CLIENT = 'own program';
 /** Runs one slice of work, for at most a millisecond. Returns true if more work is ready. */
 export type SlicedTask = () => boolean;
 
+/** A task, until it has finished. */
+interface Entry {
+  task: SlicedTask | undefined;
+}
+
 export class SlicedWork {
   /** The waiting tasks of each client. Clients are served round-robin, starting with the first one in the map. */
-  readonly #tasks: Map<unknown, SlicedTask[]> = new Map();
+  readonly #tasks: Map<unknown, Entry[]> = new Map();
+  /** The same tasks with the newest last, and some finished ones. */
+  #byAge: Entry[] = [];
+  #unfinished = 0;
+  /** The task that gets every second slice. */
+  #preferred: Entry | undefined;
+  #isTurnNext = false;
   #firstSlices = 0;
   #isScheduled = false;
   /** When the tasks last stopped for other work. */
@@ -36,7 +55,12 @@ export class SlicedWork {
 
   /** Whether the task queue is empty. */
   get isIdle(): boolean {
-    return this.#tasks.size === 0;
+    return this.#unfinished === 0;
+  }
+
+  /** Number of the client's tasks that wait for their turn. */
+  waitingOf(client: unknown): number {
+    return this.#tasks.get(client)?.length ?? 0;
   }
 
   /**
@@ -56,10 +80,18 @@ export class SlicedWork {
    * identifies the task's owner.
    */
   add(task: SlicedTask, client: unknown): void {
-    const tasks = this.#tasks.get(client);
-    if (tasks === undefined) this.#tasks.set(client, [task]);
-    else tasks.push(task);
+    const entry = { task };
+    if (this.#byAge.length > 2 * this.#unfinished) this.#byAge = this.#byAge.filter((one) => one.task !== undefined);
+    this.#byAge.push(entry);
+    this.#unfinished += 1;
+    this.#enqueue(entry, client);
     this.#schedule();
+  }
+
+  #enqueue(entry: Entry, client: unknown): void {
+    const tasks = this.#tasks.get(client);
+    if (tasks === undefined) this.#tasks.set(client, [entry]);
+    else tasks.push(entry);
   }
 
   /** Like add(), but returns a promise that resolves when the task finishes and rejects if it throws. */
@@ -85,24 +117,50 @@ export class SlicedWork {
 
   readonly #runSlices = (): void => {
     this.#isScheduled = false;
+    let owedSlices = Math.min(OWED_SLICES_MAX, this.#firstSlices - FIRST_SLICES_MAX);
     this.#firstSlices = 0;
     const begunMs = systemClock.nowMs();
     const endMs = begunMs + Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS_MIN, begunMs - this.#pausedMs));
 
     try {
-      // Round-robin: deleting and re-inserting a client moves it to the end of the map.
-      for (const [client, tasks] of this.#tasks) {
-        this.#tasks.delete(client);
-        const task = tasks.shift();
-        if (tasks.length > 0) this.#tasks.set(client, tasks);
-        if (task?.() === true) this.add(task, client);
+      while (this.#tasks.size > 0) {
+        this.#isTurnNext = !this.#isTurnNext;
+        if (this.#isTurnNext) this.#runNextInTurn();
+        else this.#runPreferred();
         this.#pausedMs = systemClock.nowMs();
-        if (this.#pausedMs >= endMs) break;
+        owedSlices -= 1;
+        if (this.#pausedMs >= endMs && owedSlices <= 0) break;
       }
     } finally {
       this.#schedule();
     }
   };
+
+  #runNextInTurn(): void {
+    // Round-robin: deleting and re-inserting a client moves it to the end of the map.
+    const [client, tasks] = this.#tasks.entries().next().value as [unknown, Entry[]];
+    this.#tasks.delete(client);
+    const entry = tasks.shift() as Entry;
+    if (tasks.length > 0) this.#tasks.set(client, tasks);
+    if (this.#runSlice(entry)) this.#enqueue(entry, client);
+  }
+
+  #runPreferred(): void {
+    while (this.#preferred?.task === undefined && this.#byAge.length > 0) this.#preferred = this.#byAge.pop();
+    if (this.#preferred !== undefined) this.#runSlice(this.#preferred);
+  }
+
+  /** Returns whether the task has more work. A task that throws has finished. */
+  #runSlice(entry: Entry): boolean {
+    const { task } = entry;
+    if (task === undefined) return false;
+    entry.task = undefined;
+    this.#unfinished -= 1;
+    if (!task()) return false;
+    entry.task = task;
+    this.#unfinished += 1;
+    return true;
+  }
 }
 
 export const slicedWork: SlicedWork = new SlicedWork();

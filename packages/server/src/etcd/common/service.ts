@@ -68,6 +68,8 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
  */
 export interface ListResponse extends LongResponse {
   readonly header: ResponseHeader;
+  /** Whether this is the response to a write, which is already applied. */
+  readonly isWrite: boolean;
   /** Call this before each slice. Returns the reason if the response cannot be completed. */
   failure(): RpcFailure | undefined;
   /** The error for a response that exceeds the transport's limit. */

@@ -39,8 +39,8 @@ export class PendingListResponse implements ListResponse {
   readonly header: ResponseHeader;
   readonly response: Response;
   readonly walks: ReadonlyMap<Response, RangeWalk>;
+  readonly isWrite: boolean;
   readonly #reservation: SortReservation;
-  readonly #isWrite: boolean;
 
   /**
    * The range iterators in `walks` must be retained with keep(), or have been created in the current event loop
@@ -56,21 +56,21 @@ export class PendingListResponse implements ListResponse {
     this.response = response;
     this.walks = walks;
     this.#reservation = reservation;
-    this.#isWrite = isWrite;
+    this.isWrite = isWrite;
   }
 
   failure(): RpcFailure | undefined {
     let sortedKeys = 0;
     for (const walk of this.walks.values()) {
-      if (walk.isAborted) return this.#isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
+      if (walk.isAborted) return this.isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
       sortedKeys += walk.sortedKeys;
     }
     if (this.#reservation.tryGrow(sortedKeys)) return undefined;
-    return this.#isWrite ? WRITE_NO_SORT_CAPACITY : NO_SORT_CAPACITY;
+    return this.isWrite ? WRITE_NO_SORT_CAPACITY : NO_SORT_CAPACITY;
   }
 
   tooLarge(bytes: number, bytesMax: number): RpcFailure {
-    return this.#isWrite
+    return this.isWrite
       ? appliedWriteFailure(`more than ${bytesMax} bytes: request less data`)
       : messageTooLarge(bytes, bytesMax);
   }

@@ -15,6 +15,7 @@ import { CHEAP_READ_STEPS_MAX, type RangeWalk, SLICE_STEPS } from '@quorate/stat
 import { type ListResponse, type RpcFailure, trailersOf } from '../common/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
+import { noteAbandonedList, overloadFailure } from './list-overload.js';
 
 const PART_BYTES = 64 * 1024;
 /**
@@ -55,6 +56,13 @@ export class GrpcListSender {
     const { header, walks, response } = this.#list;
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     if (walk !== undefined && this.#replyAtOnce(RangeResponse.encode({ header }), walk)) return;
+
+    const failure = this.#list.isWrite ? undefined : overloadFailure(this.#call);
+    if (failure !== undefined) {
+      this.#fail(failure);
+      return;
+    }
+
     for (const each of this.#walks) each.retain();
     slicedWork.add(this.#measure, this.#call.peer);
   }
@@ -206,6 +214,7 @@ export class GrpcListSender {
    */
   #hasEnded(): boolean {
     if (this.#call.isCancelled) {
+      noteAbandonedList(this.#call);
       this.#list.release();
       this.#ended(GrpcStatus.cancelled);
       return true;
