@@ -10,7 +10,7 @@ import type { TlsAcceptor } from '@quorate/io/tls';
 import onDemand from '../common/on-demand.cjs';
 import { detectProtocol } from './detect-protocol.js';
 import { Http2Requests } from './http2-requests.js';
-import { coalesceChunks, TlsRecordThrottle, throttleParsing } from './input-throttle.js';
+import { coalesceChunks, TlsRecordThrottle, throttleEnd, throttleParsing } from './input-throttle.js';
 import { chargePartialHeaders, releasePartialHeaders } from './partial-headers.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionDependencies } from './plain-connection.js';
@@ -116,6 +116,7 @@ export class HttpConnections {
 
   #read(socket: Socket, isNodeOnly: boolean, tls: TlsAcceptor | undefined): void {
     coalesceChunks(socket);
+    throttleEnd(socket);
     if ('encrypted' in socket) this.#tlsThrottle.add(socket);
     if (isNodeOnly && tls === undefined) {
       this.#serveByNode(socket);

@@ -1,6 +1,6 @@
 /** Detects the protocol of a connection, so that one port serves HTTP/1.1, HTTP/2 and TLS. */
 import type { Socket } from 'node:net';
-import { throttleFirstRead } from './input-throttle.js';
+import { throttledStep } from './input-throttle.js';
 
 /** The beginning of HTTP/2's preface (RFC 9113 3.4). No HTTP/1.1 request starts with these bytes. */
 const PREFACE_START = Buffer.from('PRI ', 'latin1');
@@ -29,7 +29,7 @@ export function detectProtocol(
   };
   const hangUp = (): void => socket.destroySoon();
 
-  const read = throttleFirstRead(socket, () => {
+  const read = throttledStep(socket, () => {
     const chunk = socket.read() as Buffer | null;
     if (chunk === null) return;
     head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);

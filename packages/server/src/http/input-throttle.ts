@@ -1,4 +1,4 @@
-/** Limits the memory and CPU time that input takes at once, if it comes in tiny chunks or on thousands of connections. */
+/** Limits the memory and CPU time that input takes, if it comes in tiny chunks or on thousands of connections. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { EventLoopBudget } from '@quorate/grpc/serving';
@@ -6,6 +6,8 @@ import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */
 const parseBudget = new EventLoopBudget();
+/** Milliseconds that closing a connection takes. The work happens in later callbacks, so it cannot be measured. */
+const CLOSE_MS = 0.05;
 
 type DataListener = (bytes: Buffer) => void;
 
@@ -44,10 +46,10 @@ export function throttled(socket: Socket, parse: DataListener): DataListener {
 }
 
 /**
- * Like throttled(), for the `readable` listener that sets up a connection. That takes longer than a request, and
- * thousands of connections may send their first bytes at once.
+ * Like throttled(), for a step that sets up or ends a connection. Thousands of connections may send their first bytes
+ * at once, or close at once.
  */
-export function throttleFirstRead(socket: Socket, read: () => void): () => void {
+export function throttledStep(socket: Socket, step: () => void): () => void {
   let isWaiting = false;
   const proceed = (): void => {
     if (socket.destroyed) return;
@@ -55,10 +57,24 @@ export function throttleFirstRead(socket: Socket, read: () => void): () => void 
     if (isWaiting) return parseBudget.wait(proceed);
 
     const begunMs = performance.now();
-    read();
+    step();
     parseBudget.spend(performance.now() - begunMs);
   };
   return () => void (isWaiting || proceed());
+}
+
+/** Throttles the end of a socket's input, at which the server closes the connection. */
+export function throttleEnd(socket: Socket): void {
+  const push = socket.push.bind(socket);
+  socket.push = (bytes: Uint8Array | null): boolean => {
+    if (bytes !== null) return push(bytes);
+    throttledStep(socket, () => {
+      push(null);
+      socket.read(0);
+      parseBudget.spend(CLOSE_MS);
+    })();
+    return false;
+  };
 }
 
 /** The part of a socket's handle that stops its reads. `reading` is what the socket itself wants. */

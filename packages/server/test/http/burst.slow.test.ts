@@ -58,3 +58,23 @@ for (const [name, { earlier, request }] of Object.entries(BURSTS)) {
     for (const { socket } of connections) socket.destroy();
   });
 }
+
+test('connections that their clients close at once are closed a few dozen in each iteration', async (t) => {
+  const { address, server } = await run(t, { connectionsMax: CONNECTIONS });
+  const { connections: slots } = server.claims.budget;
+  const connections: RawConnection[] = [];
+  while (connections.length < CONNECTIONS) connections.push(await RawConnection.open(address));
+  await waitFor(() => slots.used === CONNECTIONS);
+
+  let nowMs = performance.now();
+  t.mock.method(performance, 'now', () => (nowMs += 10));
+  for (const { socket } of connections) socket.destroy();
+  const counts: number[] = [];
+  let open = CONNECTIONS;
+  await waitFor(() => {
+    counts.push(open - slots.used);
+    open = slots.used;
+    return open === 0;
+  });
+  assert.ok(Math.max(...counts) <= PER_ITERATION_MAX, counts.join());
+});
