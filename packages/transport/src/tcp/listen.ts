@@ -15,7 +15,7 @@ export interface ListenAddress {
 
 /** The subset of net.Server used here, declared separately so that users of this package do not need @types/node. */
 export interface Listener {
-  listen(at: { readonly host?: string; readonly port: number }): unknown;
+  listen(at: { readonly host?: string; readonly port: number; readonly backlog: number }): unknown;
   close(): unknown;
 }
 
@@ -32,6 +32,8 @@ export interface BoundServers<AnyListener extends Listener> {
 const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 /** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;
+/** Connections that may wait to be accepted, within the system's limit. A burst overflows Node's 511. */
+const BACKLOG = 65_535;
 
 /**
  * Creates and starts one server per address, using `search` to resolve host names. If resolving or listening fails,
@@ -92,7 +94,7 @@ async function listenAtAll<AnyListener extends Listener>(
 
   for (const address of addresses) {
     const server = create();
-    server.listen(address === '' ? { port: boundPort } : { host: address, port: boundPort });
+    server.listen({ ...(address !== '' && { host: address }), port: boundPort, backlog: BACKLOG });
     try {
       await once(server as unknown as Server, 'listening');
     } catch (error) {
