@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { test } from 'node:test';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
+import { Budget } from '../../src/budget/budget.js';
 import { PIPELINED_MAX, Pipelines } from '../../src/http/pipelines.js';
 
 const post = (key: string): string =>
@@ -37,6 +38,18 @@ test('a client that exceeds the pipelining limit receives all earlier responses 
   assert.ifError(await new Promise((resolve) => socket.on('error', resolve).write(body, resolve)));
   const statuses = statusesOf((await socket.toArray()).join(''));
   assert.deepEqual([statuses.length, statuses.at(-1)], [PIPELINED_MAX + 2, '503']);
+});
+
+test('pipelined requests that exceed the budget close the connection, and only the first is executed', async (t) => {
+  const budget = new Budget({ requestsMax: 100, connectionsMax: 100, receiveTimeoutMs: 30_000, bytesMax: 100_000 });
+  const { address, member } = await run(t, { budget });
+  member.failureMode = 'slow';
+  const connection = await RawConnection.open(address);
+  connection.write(post('a') + post('b').repeat(PIPELINED_MAX - 1));
+  await waitFor(() => connection.socket.destroyed && member.delayedCalls === 1);
+  member.release();
+  await waitFor(() => member.entries.size > 0 && budget.memory.used === 0);
+  assert.deepEqual([connection.received, [...member.entries.keys()], member.delayedCalls], ['', ['a'], 0]);
 });
 
 test('a pipelined write is not executed if an earlier response closes the connection', async (t) => {
