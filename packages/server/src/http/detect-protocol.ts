@@ -41,7 +41,11 @@ export function detectProtocol(
     onDetected(isHttp2 ? 'http2' : head[0] === TLS_HANDSHAKE ? 'tls' : 'http1', head);
   });
 
-  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  // Unread bytes mean that the client has sent in time, and waits behind a burst.
+  const timer: NodeJS.Timeout = setTimeout(() => {
+    if (socket.readableLength > 0) timer.refresh();
+    else socket.destroy();
+  }, timeoutMs);
   socket.on('readable', read);
   socket.on('end', hangUp);
   socket.on('error', cleanUp);

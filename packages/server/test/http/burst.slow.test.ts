@@ -1,8 +1,11 @@
 /** A burst on many connections is spread over iterations of the event loop, so that heartbeats get through. */
 import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
+import { detectProtocol } from '../../src/http/detect-protocol.js';
 
 const CONNECTIONS = 300;
 /** 64 connections overtake a spent budget, beside those that spend it. */
@@ -77,4 +80,17 @@ test('connections that their clients close at once are closed a few dozen in eac
     return open === 0;
   });
   assert.ok(Math.max(...counts) <= PER_ITERATION_MAX, counts.join());
+});
+
+test('a connection whose first bytes wait behind a burst does not time out', async (t) => {
+  let nowMs = performance.now();
+  t.mock.method(performance, 'now', () => (nowMs += 10));
+  const sockets = Array.from({ length: CONNECTIONS }, () => new PassThrough());
+  let detected = 0;
+  for (const socket of sockets) {
+    socket.write(get());
+    detectProtocol(socket as unknown as Socket, 1, () => void detected++);
+  }
+  await waitFor(() => detected === CONNECTIONS || sockets.some(({ destroyed }) => destroyed));
+  assert.equal(detected, CONNECTIONS);
 });
