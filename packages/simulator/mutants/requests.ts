@@ -118,8 +118,8 @@ export const requests: readonly Mutant[] = [
       // the bug.
       inStateMachine(
         'history/compaction',
-        'versions.modRevision(head) < compactRevision',
-        'versions.modRevision(head) <= compactRevision',
+        'isTombstone(change) && revision < compactRevision',
+        'isTombstone(change) && revision <= compactRevision',
       ),
       inStateMachine(
         'snapshot/loader',
@@ -147,8 +147,8 @@ export const requests: readonly Mutant[] = [
     edits: [
       inStateMachine(
         'history/compaction',
-        'versions.modRevision(head) < compactRevision',
-        'versions.modRevision(head) <= compactRevision',
+        'isTombstone(change) && revision < compactRevision',
+        'isTombstone(change) && revision <= compactRevision',
       ),
     ],
     test: stateMachineTest('store.property.slow'),

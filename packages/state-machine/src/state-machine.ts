@@ -152,7 +152,7 @@ export class StateMachine extends LeaseQueries {
     this.sweepDebt = new SweepDebt(this.keyspace);
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot
     // contains no compacted versions.
-    this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
+    this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision, () => this.#trimChanges());
 
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.collectEvents = options.collectEvents ?? true;
@@ -534,8 +534,9 @@ export class StateMachine extends LeaseQueries {
 
   #trimChanges(): void {
     const { changes, pins } = this.keyspace;
-    changes.trim(this.readers.firstIndexed(this.#compactRevision));
-    pins.indexBytes = changes.bytesBelow(this.#compactRevision);
+    const { trimmedRevision } = this.#sweeper;
+    changes.trim(this.readers.firstIndexed(trimmedRevision));
+    pins.indexBytes = changes.bytesBelow(trimmedRevision);
     this.#pastRevisionCounts.compacted(this.#compactRevision);
   }
 

@@ -6,7 +6,7 @@
  * turn, because its garbage counts towards the quota.
  *
  * Nearly full means above three quarters of the quota. Below that, rewriting about a sixteenth of the store pays for
- * one pass over all keys.
+ * visiting every version once.
  */
 
 import type { StateMachine } from '@quorate/state-machine';

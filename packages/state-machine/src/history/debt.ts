@@ -5,7 +5,7 @@
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 
-/** Number of garbage collection passes over all keys for each time that the store's size is written. */
+/** The sweep may visit every version this many times for each time that the store's size is written. */
 const PASSES_PER_REWRITE = 16;
 /**
  * The sweep visits one more key per this many written bytes, so that a store of a few large values is cleaned up

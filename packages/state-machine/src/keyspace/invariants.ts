@@ -200,9 +200,12 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
   const expected = changes.values();
 
   let count = 0;
+  // The tombstones of one large deletion share a revision and an order.
+  const deletions = new Set<string>();
   const cursor = keyspace.changes.cursor(compactRevision);
   for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
-    count += cursor.isInBulkDeletion ? 0 : 1;
+    if (cursor.isInBulkDeletion) deletions.add(`${cursor.revision} ${keyspace.versions.offset(version)}`);
+    else count++;
     if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
       const { value: change } = expected.next();
       const isEqual = version === change?.version && cursor.revision === change.revision;
@@ -212,7 +215,7 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
 
   assert(expected.next().done === true, 'the revision index must contain every change');
   assert(
-    keyspace.changes.bytes === (count + keyspace.changes.deletions) * CHANGE_BYTES,
+    keyspace.changes.bytes - keyspace.changes.bytesBelow(compactRevision) === (count + deletions.size) * CHANGE_BYTES,
     'memory accounting mismatch in the revision index',
   );
 }

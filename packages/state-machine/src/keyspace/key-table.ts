@@ -130,7 +130,15 @@ export class KeyTable {
 
   /** Whether the key is one of the few that keep a mostly empty page in memory. */
   isInSparsePage(handle: KeyHandle): boolean {
-    const page = this.#pageOf(handle);
+    return this.#isSparse(this.#pageOf(handle));
+  }
+
+  /** Number of unused slots in mostly empty pages. Takes time linear in the number of pages. */
+  get sparseSlots(): number {
+    return this.#pages.reduce((sum, page) => sum + (this.#isSparse(page) ? page.slots - page.used : 0), 0);
+  }
+
+  #isSparse(page: Page): boolean {
     return page.used * SPARSE_DIVISOR <= page.slots && page !== this.#groups.get(page.keyBytes)?.current;
   }
 

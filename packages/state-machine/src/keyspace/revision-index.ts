@@ -9,8 +9,8 @@
  * A lazy deletion (lazy-deletion.ts) takes one entry for all its keys. The entry holds the deletion's negated id in
  * place of a Version, and cursors ask the deletion for its tombstones.
  *
- * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the
- * next compaction. If a key changed several times in R, readers must see only its last change: use isCurrentAt() to
+ * After a compaction at revision R, the sweep (compaction.ts) follows the entries up to R, and then removes those below
+ * R. The entries at R stay until the next compaction. If a key changed several times in R, readers must see only its last change: use isCurrentAt() to
  * skip the earlier ones.
  */
 

@@ -125,7 +125,7 @@ export class Slabs {
   }
 
   /**
-   * Returns true if half-empty (sparse) slabs waste enough memory to justify defragmentation, which visits all keys.
+   * Returns true if half-empty (sparse) slabs waste enough memory to justify defragmentation, which scans all versions.
    * Takes time linear in the number of slabs.
    */
   worthEvacuating(): boolean {
@@ -137,7 +137,7 @@ export class Slabs {
   }
 
   /**
-   * Marks all half-empty (sparse) slabs for defragmentation. The next garbage collection pass over the keys moves the
+   * Marks all half-empty (sparse) slabs for defragmentation. The sweep's next scan of the versions moves the
    * records out of those slabs.
    */
   beginEvacuation(): void {
