@@ -345,15 +345,24 @@ export class Attempt<Type> {
   }
 }
 
+const SIGNAL_OF = Symbol('signalOf');
+/**
+ * All contexts share this getter. V8 puts an object's own getters into the old generation, from where they would keep
+ * each finished job alive until the next full collection.
+ */
+const SIGNAL_GETTER: PropertyDescriptor = {
+  get(this: { [SIGNAL_OF](): AbortSignal }): AbortSignal {
+    return this[SIGNAL_OF]();
+  },
+  enumerable: true,
+  configurable: true,
+};
+
 function handlerContextOf(completion: CompletionWrites, signalOf: () => AbortSignal): Parameters<JobHandler<never>>[1] {
-  const context = {
-    completion,
-    get signal() {
-      return signalOf();
-    },
-  };
   // Handlers pass their context on as the options of a call, which refuses any unknown enumerable property.
-  return Object.defineProperty(context, 'completion', { enumerable: false });
+  const context = Object.defineProperty({}, 'completion', { value: completion, writable: true, configurable: true });
+  Object.defineProperty(context, SIGNAL_OF, { value: signalOf });
+  return Object.defineProperty(context, 'signal', SIGNAL_GETTER) as Parameters<JobHandler<never>>[1];
 }
 
 function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
