@@ -534,9 +534,8 @@ export class StateMachine extends LeaseQueries {
 
   #trimChanges(): void {
     const { changes, pins } = this.keyspace;
-    const { trimmedRevision } = this.#sweeper;
-    changes.trim(this.readers.firstIndexed(trimmedRevision));
-    pins.indexBytes = changes.bytesBelow(trimmedRevision);
+    changes.trim(this.readers.firstIndexed(this.#compactRevision), this.#sweeper.trimmedRevision);
+    pins.indexBytes = changes.bytesBelow(this.#compactRevision);
     this.#pastRevisionCounts.compacted(this.#compactRevision);
   }
 

@@ -160,8 +160,8 @@ export class CompactionPolicy {
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;
-    // Wait until enough old revisions have accumulated, because each compaction visits all keys, however little it
-    // removes.
+    // Wait until enough old revisions have accumulated, because each compaction takes an entry in the log, however
+    // little it removes.
     return revision - view.compactRevision >= Math.max(1, historyRetentionRevisions / TIME_SAMPLES) ? revision : 0;
   }
 

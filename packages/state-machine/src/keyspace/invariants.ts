@@ -215,7 +215,7 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
 
   assert(expected.next().done === true, 'the revision index must contain every change');
   assert(
-    keyspace.changes.bytes - keyspace.changes.bytesBelow(compactRevision) === (count + deletions.size) * CHANGE_BYTES,
+    keyspace.changes.bytes === (count + deletions.size) * CHANGE_BYTES,
     'memory accounting mismatch in the revision index',
   );
 }

@@ -99,6 +99,8 @@ export class RevisionIndex {
   #start = 0;
   #last: Chunk | undefined;
   #count = 0;
+  /** Number of leading changes that only the sweep still needs. */
+  #unsweptCount = 0;
   /** Large range deletions, keyed by the id that their index entry stores. */
   #deletions: Map<number, BulkDeletion> = new Map();
   #nextDeletion = 1;
@@ -114,15 +116,19 @@ export class RevisionIndex {
     return index;
   }
 
-  /** Estimated memory, in bytes. */
+  /** Estimated memory, in bytes, without the changes that only the sweep still needs. */
   get bytes(): number {
-    return this.#count * CHANGE_BYTES;
+    return (this.#count - this.#unsweptCount) * CHANGE_BYTES;
   }
 
   /** The part of `bytes` for the changes below `revision`. Takes time linear in the number of chunks. */
   bytesBelow(revision: number): number {
+    return (this.#countBelow(revision) - this.#unsweptCount) * CHANGE_BYTES;
+  }
+
+  #countBelow(revision: number): number {
     const { chunk, index } = this.#find(revision);
-    return this.#chunks.slice(0, chunk).reduce((sum, { length }) => sum + length, index - this.#start) * CHANGE_BYTES;
+    return this.#chunks.slice(0, chunk).reduce((sum, { length }) => sum + length, index - this.#start);
   }
 
   /** Number of entries that represent large range deletions. */
@@ -163,14 +169,19 @@ export class RevisionIndex {
     }
   }
 
-  /** Removes all changes below `revision`. Takes time linear in the number of chunks. */
-  trim(revision: number): void {
+  /**
+   * Removes the changes below `neededRevision`, but keeps those from `sweptRevision` on for the sweep. Takes time linear
+   * in the number of chunks.
+   */
+  trim(neededRevision: number, sweptRevision: number): void {
+    const revision = Math.min(neededRevision, sweptRevision);
     this.#deletions = new Map([...this.#deletions].filter(([, deletion]) => deletion.revision >= revision));
-    this.#count -= this.bytesBelow(revision) / CHANGE_BYTES;
+    this.#count -= this.#countBelow(revision);
     const { chunk, index } = this.#find(revision);
     this.#chunks = this.#chunks.slice(chunk);
     this.#last = this.#chunks.at(-1);
     this.#start = index;
+    this.#unsweptCount = this.#countBelow(neededRevision);
   }
 
   /**

@@ -140,7 +140,7 @@ test('the revision index finds every revision after random pushes, pops and trim
           }
         } else {
           const from = model[count % Math.max(1, model.length)]?.modRevision ?? 1;
-          index.trim(from);
+          index.trim(from, from);
           model = model.filter(({ modRevision }) => modRevision >= from);
         }
         const from = model[count % Math.max(1, model.length)]?.modRevision ?? 1;
