@@ -144,7 +144,7 @@ const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
  * memory, and the restart could need far more memory than the running member did. (A running member frees compacted
  * history at each tick.)
  *
- * Each cleanup pass visits all keys, so passes run less often as the store grows.
+ * A cleanup pass may scan all versions, so passes run less often as the store grows.
  */
 export class ReplaySweeper {
   readonly #store: StateMachine;
