@@ -10,8 +10,8 @@
  * place of a Version, and cursors ask the deletion for its tombstones.
  *
  * After a compaction at revision R, the sweep (compaction.ts) follows the entries up to R, and then removes those below
- * R. The entries at R stay until the next compaction. If a key changed several times in R, readers must see only its last change: use isCurrentAt() to
- * skip the earlier ones.
+ * R. The entries at R stay until the next compaction. If a key changed several times in R, readers must see only its
+ * last change: use isCurrentAt() to skip the earlier ones.
  */
 
 import { countBelow } from '../model/search.js';
@@ -170,8 +170,8 @@ export class RevisionIndex {
   }
 
   /**
-   * Removes the changes below `neededRevision`, but keeps those from `sweptRevision` on for the sweep. Takes time linear
-   * in the number of chunks.
+   * Removes the changes below `neededRevision`, but keeps those from `sweptRevision` on for the sweep. Takes time
+   * linear in the number of chunks.
    */
   trim(neededRevision: number, sweptRevision: number): void {
     const revision = Math.min(neededRevision, sweptRevision);
