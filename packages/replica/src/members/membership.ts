@@ -49,10 +49,11 @@ export interface ClusterView {
   /** True if the connection to the member broke, and the member has acknowledged nothing since. */
   isUnreachable(id: MemberId): boolean;
   /**
-   * True for the leader itself, and for a still connected member that has acknowledged it since the request arrived,
-   * and has the entries that were committed by then.
+   * True for the leader itself, and for a still connected member that has acknowledged it since the request arrived.
    */
   isUp(id: MemberId): boolean;
+  /** Whether the member has the entries that were committed when the request arrived. */
+  isCaughtUp(id: MemberId): boolean;
   /** True for the leader itself, and for an active member that has been connected for STABLE_MS. */
   isStable(id: MemberId): boolean;
 }
@@ -303,7 +304,9 @@ export function planRemove(view: ClusterView, id: MemberId, isStrict = false, co
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
   if (isVoter(view.config, id)) {
-    const unsafe = isStrict ? checkRemoval(view, id) : checkQuorum(view, id);
+    // A voter that stores nothing may still acknowledge heartbeats.
+    const storing = { ...view, isUp: (one: MemberId) => view.isUp(one) && view.isCaughtUp(one) };
+    const unsafe = (isStrict ? checkRemoval : checkQuorum)(storing, id);
     if (unsafe !== undefined) return unsafe;
   }
   if (id === view.self) return { kind: 'hand-over' };

@@ -454,9 +454,8 @@ export class AdminHandler {
       config: state().config,
       isActive: (id) => id === self || active.has(id),
       isUnreachable: (id) => peers.isCutOff(id),
-      // A voter that stores nothing may still acknowledge heartbeats.
-      isUp: (id) =>
-        id === self || (peers.hasAcknowledgedAfter(id, asked.tick) && raft.core.matchOf(id) >= asked.commit),
+      isUp: (id) => id === self || peers.hasAcknowledgedAfter(id, asked.tick),
+      isCaughtUp: (id) => id === self || raft.core.matchOf(id) >= asked.commit,
       isStable: (id) => id === self || ((isNew || active.has(id)) && peers.connectedMs(id) >= STABLE_MS),
     };
   }

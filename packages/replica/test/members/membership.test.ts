@@ -51,6 +51,7 @@ function cluster(
     isActive: (id) => active.includes(id),
     isUnreachable: (id) => unreachable.includes(id),
     isUp: (id) => active.includes(id) && !unreachable.includes(id),
+    isCaughtUp: () => true,
     isStable: (id) => stable.includes(id) && !unreachable.includes(id),
   };
 }
@@ -65,6 +66,12 @@ function request(changes: Partial<AddRequest> = {}): AddRequest {
     ...changes,
   };
 }
+
+it('a voter that catches up holds up a removal, but not the replacement of a lost member', () => {
+  const view = { ...cluster({ active: [1, 3] }), isCaughtUp: (id: number) => id === 1 };
+  const replacement = request({ name: 'node2', peerAddress: 'host2:1', instance: 'another' });
+  assert.deepEqual([planRemove(view, 2).kind, planAdd(view, replacement, NEW_ID).kind], ['refused', 'change']);
+});
 
 /** Plans the admission of a new member. Returns its future role, or the error code if the admission is refused. */
 function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStrict = false): string {
