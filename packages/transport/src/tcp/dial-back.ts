@@ -16,7 +16,7 @@ import { clearTimer, realSetTimeout } from '@quorate/io/node';
 const HEAD_START_MS = 250;
 
 export interface DialBackOptions {
-  /** Returns the IP address from which the peer last connected to this member, if the peer has a host name. */
+  /** Returns the IP address of the peer's open connection, or else of an earlier run's, if the peer has a host name. */
   readonly peerSourceIp: () => string | undefined;
   readonly dial: (ip: string) => Socket;
   readonly timeoutMs: number;
