@@ -18,7 +18,7 @@ import { nextIteration, systemClock } from '@quorate/io/node';
 const BUDGET_MS_MIN = 0.1;
 const BUDGET_MS_MAX = 0.5;
 /**
- * Maximum number of slices that an iteration runs beyond its time budget: one for each request that did not get its
+ * Maximum number of slices that an iteration runs beyond its time budget: one for each request that was queued without its
  * first slice. Otherwise a member would spend nearly all its time on taking in a flood, and hardly any on serving it.
  */
 const OWED_SLICES_MAX = 64;
@@ -36,6 +36,7 @@ export type SlicedTask = () => boolean;
 
 /** A task, until it has finished. */
 interface Entry {
+  readonly client: unknown;
   task: SlicedTask | undefined;
 }
 
@@ -45,6 +46,9 @@ export class SlicedWork {
   /** The same tasks with the newest last, and some finished ones. */
   #byAge: Entry[] = [];
   #unfinished = 0;
+  readonly #unfinishedByClient = new Map<unknown, number>();
+  /** Number of tasks that were added since the last slices. */
+  #added = 0;
   /** The task that gets every second slice. */
   #preferred: Entry | undefined;
   #isTurnNext = false;
@@ -60,7 +64,7 @@ export class SlicedWork {
 
   /** Number of the client's tasks that wait for their turn. */
   waitingOf(client: unknown): number {
-    return this.#tasks.get(client)?.length ?? 0;
+    return this.#unfinishedByClient.get(client) ?? 0;
   }
 
   /**
@@ -80,17 +84,25 @@ export class SlicedWork {
    * identifies the task's owner.
    */
   add(task: SlicedTask, client: unknown): void {
-    const entry = { task };
+    const entry = { client, task };
     if (this.#byAge.length > 2 * this.#unfinished) this.#byAge = this.#byAge.filter((one) => one.task !== undefined);
     this.#byAge.push(entry);
-    this.#unfinished += 1;
-    this.#enqueue(entry, client);
+    this.#added += 1;
+    this.#count(entry, 1);
+    this.#enqueue(entry);
     this.#schedule();
   }
 
-  #enqueue(entry: Entry, client: unknown): void {
-    const tasks = this.#tasks.get(client);
-    if (tasks === undefined) this.#tasks.set(client, [entry]);
+  #count({ client }: Entry, change: 1 | -1): void {
+    this.#unfinished += change;
+    const count = this.waitingOf(client) + change;
+    if (count === 0) this.#unfinishedByClient.delete(client);
+    else this.#unfinishedByClient.set(client, count);
+  }
+
+  #enqueue(entry: Entry): void {
+    const tasks = this.#tasks.get(entry.client);
+    if (tasks === undefined) this.#tasks.set(entry.client, [entry]);
     else tasks.push(entry);
   }
 
@@ -117,8 +129,8 @@ export class SlicedWork {
 
   readonly #runSlices = (): void => {
     this.#isScheduled = false;
-    let owedSlices = Math.min(OWED_SLICES_MAX, this.#firstSlices - FIRST_SLICES_MAX);
-    this.#firstSlices = 0;
+    let owedSlices = Math.min(OWED_SLICES_MAX, this.#added, this.#firstSlices - FIRST_SLICES_MAX);
+    this.#firstSlices = this.#added = 0;
     const begunMs = systemClock.nowMs();
     const endMs = begunMs + Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS_MIN, begunMs - this.#pausedMs));
 
@@ -142,7 +154,7 @@ export class SlicedWork {
     this.#tasks.delete(client);
     const entry = tasks.shift() as Entry;
     if (tasks.length > 0) this.#tasks.set(client, tasks);
-    if (this.#runSlice(entry)) this.#enqueue(entry, client);
+    if (this.#runSlice(entry)) this.#enqueue(entry);
   }
 
   #runPreferred(): void {
@@ -155,10 +167,10 @@ export class SlicedWork {
     const { task } = entry;
     if (task === undefined) return false;
     entry.task = undefined;
-    this.#unfinished -= 1;
+    this.#count(entry, -1);
     if (!task()) return false;
     entry.task = task;
-    this.#unfinished += 1;
+    this.#count(entry, 1);
     return true;
   }
 }

@@ -97,3 +97,9 @@ async function passesUntil(work: Promise<unknown>): Promise<number> {
   clearImmediate(timer);
   return passes;
 }
+
+test("a client's finished tasks do not count as waiting", async () => {
+  const work = new SlicedWork();
+  await Promise.all(Array.from({ length: 100 }, () => work.run(() => false, 'client')));
+  assert.equal(work.waitingOf('client'), 0);
+});
