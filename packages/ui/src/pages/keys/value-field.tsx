@@ -91,11 +91,18 @@ function HiddenCharacters({ text }: { readonly text: string }): VNode | null {
     () => piecesOf(text.replaceAll(EMOJI_STYLE, ''), LAYOUT).some(({ isEscape }) => isEscape),
     [text],
   );
+  const [isWanted, setWanted] = useState(false);
   if (!isHiding) return null;
   return (
     <>
       <p class="label toned warn">This value has characters that cannot be seen above. With escapes, it reads:</p>
-      <Code text={text} />
+      {text.length <= LARGE_VALUE_LENGTH || isWanted ? (
+        <Code text={text} />
+      ) : (
+        <Button small onClick={() => setWanted(true)}>
+          Show the escapes
+        </Button>
+      )}
     </>
   );
 }
