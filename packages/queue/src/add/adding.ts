@@ -60,10 +60,19 @@ export function enqueueOperations(
   const { priority = 0, group } = job;
   const operations = [op.put(keys.of('jobs', id), textOfJob(valueJson, job))];
   if (priority !== 0) operations.push(op.put(keys.priority(priority, id), ''));
-  if (group === undefined) return operations;
+  return group === undefined ? operations : [...operations, ...joinGroupOperations(store, keys, id, group)];
+}
+
+/** Returns the operations that put a job at the end of its group. */
+export function joinGroupOperations(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  group: string,
+): readonly Operation[] {
   const sequence = Math.max((sequences.get(store) ?? 0) + 1, Math.floor(store.clock.dateMs()) * 1000);
   sequences.set(store, sequence);
-  return [...operations, op.put(keys.behind(id), ''), op.put(keys.groupPrefix(group) + id, String(sequence))];
+  return [op.put(keys.behind(id), ''), op.put(keys.groupPrefix(group) + id, String(sequence))];
 }
 
 /** Returns the conditions under which no job has had this id lately. */

@@ -180,13 +180,19 @@ export function endLostPartOperations(keys: QueueKeys, id: string, parts: readon
 
 /**
  * Returns the operations with which a failed job is retried. A part becomes pending again, and the keys of a parent's
- * parts stop expiring.
+ * parts stop expiring. `move` puts the jobs that wait for the part behind it in their group.
  */
-export function retryOperations(keys: QueueKeys, id: string, job: Omit<StoredJob, 'value'>): readonly Operation[] {
+export function retryOperations(
+  keys: QueueKeys,
+  id: string,
+  job: Omit<StoredJob, 'value'>,
+  move?: { readonly compare: readonly Condition[]; readonly operations: readonly Operation[] },
+): readonly Operation[] {
   const { parent: link, parts = 0 } = job;
   const own = leaseOperations(keys, id, parts, 0n);
   if (link === undefined) return own;
-  const awaiting = [awaitAgainOperation(link, { id, queue: keys.name })];
+  const awaiting = [awaitAgainOperation(link, { id, queue: keys.name }, move?.operations)];
+  if (move !== undefined) return [...own, op.txn(move.compare, awaiting)];
   if (job.group === undefined || link.isGroupFree) return [...own, ...awaiting];
   // A retried part goes to the end of its group. A waiting parent may be in that group, and each would await the other.
   // Unless the store rules that out, the part becomes pending only when it starts.
@@ -194,11 +200,11 @@ export function retryOperations(keys: QueueKeys, id: string, job: Omit<StoredJob
   return [...own, op.txn([when.createRevision({ prefix: keys.allParts }, '=', 0)], awaiting, [ifParentFailed])];
 }
 
-/** Returns the operation that makes a failed part pending. */
-export function awaitAgainOperation(link: PartLink, name: PartName): Operation {
+/** Returns the operation that makes a failed part pending, and only then applies `others`. */
+export function awaitAgainOperation(link: PartLink, name: PartName, others: readonly Operation[] = []): Operation {
   const [key, head] = [keyOf(link), headOf('failed', name)];
   const hasFailed = [when.value(key, '>', head), when.value(key, '<', `${head}~`)];
-  return op.txn(hasFailed, [op.put(key, pendingRecordOf(name), { keepLease: true })]);
+  return op.txn(hasFailed, [op.put(key, pendingRecordOf(name), { keepLease: true }), ...others]);
 }
 
 /** Returns the operations that attach the keys of a parent's parts to a lease, or to none. */

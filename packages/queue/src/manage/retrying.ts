@@ -2,18 +2,47 @@
 
 import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
+import type { Condition } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
-import { enqueueOperations, newToken } from '../add/adding.js';
-import type { QueueKeys } from '../common/keys.js';
+import { enqueueOperations, joinGroupOperations, newToken } from '../add/adding.js';
+import { unlockGroupOperation } from '../common/job-operations.js';
+import { type QueueKeys, type StoredJob, unparsedJobIn } from '../common/keys.js';
 import { orderKeyOf } from '../common/order-keys.js';
 import { retryOperations } from '../common/parts.js';
 import { QueueReader } from '../common/reader.js';
 import { type BatchResult, type JobSelection, selectJobs } from './job-selection.js';
 
+/** Maximum levels of jobs that move behind a retried part, so that the write fits the limits of every server. */
+const LEVELS_MAX = 16;
+
+/**
+ * Returns the ids of the queued jobs above a part in its group, nearest first, with the conditions that none has
+ * started. Returns undefined if there is none, or a job above the part may be in another group.
+ */
+async function jobsAbove(
+  reader: QueueReader,
+  { group, parent }: StoredJob,
+): Promise<{ group: string; ids: readonly string[]; compare: readonly Condition[] } | undefined> {
+  if (group === undefined) return undefined;
+  const { keys } = reader;
+  const [ids, compare]: [string[], Condition[]] = [[], []];
+  for (let [link, level] = [parent, 0]; link !== undefined && !link.isGroupFree; level++) {
+    if (link.queue !== keys.name || level === LEVELS_MAX) return undefined;
+    const key = keys.of('jobs', link.id);
+    const [found] = await reader.get([key], { keysOnly: false });
+    const above = found && unparsedJobIn(found.value);
+    if (above?.group === group) ids.push(link.id);
+    else if (above?.group !== undefined) return undefined;
+    compare.push(when.createRevision(key, '=', found?.createRevision ?? 0), when.absent(keys.of('claims', link.id)));
+    link = above?.parent;
+  }
+  return ids.length === 0 ? undefined : { group, ids, compare };
+}
+
 /**
  * Retries the first of these jobs in one transaction, in this order. Returns undefined, and has changed nothing, if one
- * of them has changed meanwhile.
+ * of them has changed meanwhile, or needs a transaction of its own.
  */
 export async function retryBatch(
   store: BasicStore,
@@ -23,10 +52,15 @@ export async function retryBatch(
   remaining: () => CallOptions,
 ): Promise<BatchResult | undefined> {
   const names = ids.map((id) => keys.of('failed', id));
-  const records = await new QueueReader(store, keys, remaining).get(names, { keysOnly: false });
+  const reader = new QueueReader(store, keys, remaining);
+  const records = await reader.get(names, { keysOnly: false });
   const { jobs: selected, taken } = selectJobs(ids, records, selection, 1);
   const jobs = selected.flatMap(({ id, found, job }) => (job ? { id, found, job, priority: job.priority ?? 0 } : []));
   if (jobs.length === 0) return { taken, changed: 0 };
+
+  // Two parts may have one parent, and a transaction cannot move it twice.
+  const [above] = (await Promise.all(jobs.map(({ job }) => jobsAbove(reader, job)))).filter(Boolean);
+  if (above !== undefined && jobs.length > 1) return undefined;
 
   // The order key comes first, so that a dispatcher sees it before its jobs.
   const orderKey = orderKeyOf(keys, jobs, () => newToken(store));
@@ -37,8 +71,13 @@ export async function retryBatch(
     operations.push(
       op.delete(found.key),
       ...enqueueOperations(store, keys, id, value, { ...kept, failures: 0, parent }),
-      ...retryOperations(keys, id, job),
     );
+    // The part goes to the end of its group, so a job that is to wait for it must go behind it.
+    const moves = above?.ids.flatMap((one) => [
+      unlockGroupOperation(keys, above.group, one),
+      ...joinGroupOperations(store, keys, one, above.group),
+    ]);
+    operations.push(...retryOperations(keys, id, job, above && { compare: above.compare, operations: moves ?? [] }));
   }
 
   const compare = jobs.map(({ found }) => when.modRevision(found.key, '=', found.modRevision));

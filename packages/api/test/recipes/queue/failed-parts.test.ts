@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/member/test-store';
+import { wait } from './fleet.js';
 import { keysLeft, prepareAll } from './parts.js';
 import { QUIET } from './parts-setup.js';
 
@@ -51,10 +52,39 @@ for (const [pagesName, bookGroup] of [['pages'], ['pages', 'g'], ['books'], ['bo
     isBroken = false;
     await pages.retry('torn');
     await store.clock.advance(10_000);
-    // The book is ahead of the retried page in their group, so it has failed.
-    assert.equal(await books.retry('book'), pagesName === 'books' && bookGroup !== undefined);
-    await store.clock.advance(1_000);
     assert.equal(text, '1,2');
+  });
+}
+
+for (const parallel of [1, 3]) {
+  test(`the jobs above retried parts follow them to the end of a group of ${parallel} at a time`, async () => {
+    const store = testStore();
+    const queue = store.queue<string>('q', { attempts: 1 });
+    if (parallel > 1) await queue.setGroupParallel(parallel);
+    const prepare = (id: string, options = {}) => queue.prepare(id, { id, group: 'g', ...options });
+    const slow = await prepare('slow', { group: undefined });
+    const chapter = await prepare('chapter', { parts: [await prepare('bad1'), await prepare('bad2'), slow] });
+    await queue.add('book', { id: 'book', group: 'g', parts: [chapter] });
+    const done: string[] = [];
+    let isBroken = true;
+    const handler = async ({ id }: { id: string }) => {
+      assert.ok(!isBroken || id === 'slow');
+      await wait(store, 1_000);
+      done.push(id);
+    };
+    void queue.work(handler, { ...QUIET, parallel: 4 });
+
+    // The chapter has had its turn by now, and waits for the slow part.
+    await store.clock.advance(500);
+    isBroken = false;
+    assert.equal(await queue.retryAll(), 2);
+    assert.deepEqual(
+      (await queue.parts('chapter')).map(({ state }) => state),
+      ['pending', 'pending', 'pending'],
+    );
+    await store.clock.advance(10_000);
+    assert.deepEqual(done, ['slow', 'bad1', 'bad2', 'chapter', 'book']);
+    assert.deepEqual(await keysLeft(store, 'q'), parallel === 1 ? [] : ['q/.queue/places/']);
   });
 }
 

@@ -46,6 +46,26 @@ for (const kind of shareOfStores(2)) {
       assert.deepEqual(seen, [200, 200]);
     });
 
+    test('a chain of 16 jobs in one group waits for its retried first step', async () => {
+      const queue = opened.store.queue<number>('app/chain', { attempts: 1 });
+      let parts = [
+        await queue.prepare(0, { id: 'first', group: 'g' }),
+        await queue.prepare(-1, { id: 'slow', delayMs: 600_000 }),
+      ];
+      for (let step = 1; step < 16; step++) parts = [await queue.prepare(step, { group: 'g', parts })];
+      await queue.add(16, { group: 'g', parts });
+      const runs: number[] = [];
+      void queue.work(({ value }) => assert.ok(runs.push(value) > 1), { onFailure() {} });
+      await waitUntil(async () => (await queue.failed()).length === 1, 'the first step has failed');
+
+      assert.deepEqual([await queue.retry('first'), await queue.promote('slow')], [true, true]);
+      await waitUntil(() => runs.length === 19, 'all steps start');
+      assert.deepEqual(
+        runs.filter((step) => step >= 0),
+        [0, ...Array(17).keys()],
+      );
+    });
+
     test('a repeat adds a job for each planned time until it is removed', async () => {
       const queue = opened.store.queue('app/ticks');
       await queue.repeat('tick', { pattern: '* * * * * *', value: 0 });
