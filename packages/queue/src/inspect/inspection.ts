@@ -73,7 +73,7 @@ export interface QueuedJob<Type> {
   readonly value: Type;
   readonly priority: number;
   readonly group?: string;
-  /** Number of failed attempts that count towards the limit. */
+  /** Number of attempts that have failed, or during which the process has crashed. */
   readonly failures: number;
   /** The job's own limit of attempts, if it was added with one. */
   readonly attempts?: number;
@@ -94,6 +94,8 @@ export interface QueuedJob<Type> {
   readonly dueAt?: number;
   /** Host name and process id of the worker that runs the job. */
   readonly process?: string;
+  /** True if the running job has started alone in its process, after a crash. Other jobs wait up to five minutes. */
+  readonly runsAlone?: true;
   /** Planned time of a repeat's run. */
   readonly plannedAt?: number;
   /** Number of the job's parts, if it has any. `queue.parts()` lists them. */
@@ -163,13 +165,13 @@ export async function jobOf<Type>(
 }
 
 /** The keys that describe a job. */
-const JOB_KEYS = ['jobs', 'failed', RESULTS, 'claims', 'delays', 'alone', 'postponed'] as const;
+const JOB_KEYS = ['jobs', 'failed', RESULTS, 'claims', 'delays', 'alone', 'shared', 'postponed'] as const;
 type JobKey = (typeof JOB_KEYS)[number];
 /** The keys that tell whether a job is in a state, and describe it if so. */
 const KEYS_BY_STATE: Readonly<Record<JobState, readonly JobKey[]>> = {
-  running: ['jobs', 'claims', 'alone', 'postponed'],
-  waiting: ['jobs', 'claims', 'delays', 'alone', 'postponed'],
-  delayed: ['jobs', 'claims', 'delays', 'alone', 'postponed'],
+  running: ['jobs', 'claims', 'alone', 'shared', 'postponed'],
+  waiting: ['jobs', 'claims', 'delays', 'alone', 'shared', 'postponed'],
+  delayed: ['jobs', 'claims', 'delays', 'alone', 'shared', 'postponed'],
   failed: ['jobs', 'failed', 'alone'],
   done: ['jobs', 'failed', RESULTS, 'alone'],
 };
@@ -185,7 +187,7 @@ export async function readJobs<Type>(
 ): Promise<QueuedJob<Type>[]> {
   const kinds = state === undefined ? JOB_KEYS : KEYS_BY_STATE[state];
   const nameOf = (kind: JobKey, id: string): string =>
-    kind === 'alone' || kind === 'postponed' ? keys.marker(kind, id) : keys.of(kind, id);
+    kind === 'alone' || kind === 'shared' || kind === 'postponed' ? keys.marker(kind, id) : keys.of(kind, id);
   const ranges = ids.flatMap((id) => kinds.map((kind) => ({ key: octets(nameOf(kind, id)), keysOnly: false })));
   const results = await new QueueReader(store, keys, () => call).read(ranges, kinds.length);
 
@@ -203,7 +205,7 @@ async function describeJob<Type>(
   store: BasicStore,
   keys: QueueKeys,
   id: string,
-  [queued, failed, done, claim, delay, alone, postponed]: readonly (KeyValue | undefined)[],
+  [queued, failed, done, claim, delay, alone, shared, postponed]: readonly (KeyValue | undefined)[],
   call: CallOptions,
   parse: (bytes: Uint8Array) => StoredJob | undefined,
 ): Promise<QueuedJob<Type> | undefined> {
@@ -213,7 +215,8 @@ async function describeJob<Type>(
 
   const ended = failed === undefined ? 'done' : 'failed';
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
-  const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
+  const counted = crashesOf({ alone, shared, claim });
+  const crashes = counted.alone + counted.shared;
   const { group, attempts, addedAt, failedAt, doneAt, plannedAt, parts, parent } = job;
 
   // A stored `postponed` marker can be older than its job's last failure, and then says nothing. An import writes the
@@ -243,6 +246,7 @@ async function describeJob<Type>(
     failedAt,
     dueAt: state === 'delayed' ? Number(decodeUtf8((delay as KeyValue).value)) || undefined : undefined,
     process: state === 'running' ? truncateText(decodeUtf8((claim as KeyValue).value)) : undefined,
+    runsAlone: (state === 'running' && crashes > 0 && alone?.modRevision === claim?.createRevision) || undefined,
     plannedAt,
     parts,
     waitsForParts: waitsForParts || undefined,
@@ -253,7 +257,7 @@ async function describeJob<Type>(
     state,
     value: job.value as Type,
     priority: job.priority ?? 0,
-    failures: job.failures + crashes,
+    failures: job.failures + (job.excused ?? 0) + crashes,
     ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)),
   };
 }

@@ -326,7 +326,9 @@ export class Attempt<Type> {
     const text = newFailures === 0 || error === this.#timeoutError ? undefined : stackWithCauses(error);
     const failedAt = store.clock.dateMs();
     const stack = text === undefined ? undefined : { at: failedAt, text };
-    const job = { ...before, failures, error: messageWithCauses(error), stack, failedAt };
+    // A job with a single attempt fails for a crash that would otherwise be excused, and that crash counts once.
+    const excused = before.failures + newFailures === 0 ? undefined : before.excused;
+    const job = { ...before, failures, excused, error: messageWithCauses(error), stack, failedAt };
 
     const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
     const retryAfterMs = isLast ? undefined : (jobError?.retryAfterMs ?? pauseMs);
