@@ -29,7 +29,14 @@ import { RECORD_BYTES_MAX } from '@quorate/store/common/records';
 import { withEmulatedTtlMax } from '@quorate/store/writes/emulated-write';
 import { enqueueOperations } from '../add/adding.js';
 import { delayOperations, dequeueOperations } from '../common/job-operations.js';
-import { type QueueKeys, REPEAT_IDS, type StoredJob, type StoredPlan, unparsedJobIn } from '../common/keys.js';
+import {
+  type QueueKeys,
+  REPEAT_IDS,
+  type StoredJob,
+  type StoredPlan,
+  textOfJob,
+  unparsedJobIn,
+} from '../common/keys.js';
 import { JOB_CHECKS, type QueueSettings, type RunSettings } from '../common/options.js';
 import { register } from '../common/registry.js';
 import { type Claim } from './claim.js';
@@ -247,13 +254,36 @@ export function addRunOperation(
   store: BasicStore,
   keys: QueueKeys,
   runId: string,
-  { value, rateLimit, repeat }: StoredRepeat & { readonly repeat: StoredPlan },
+  { value, rateLimit, repeat, lacksDefaults }: StoredRepeat & Pick<StoredJob, 'lacksDefaults'> & { repeat: StoredPlan },
   addedAt: number,
 ): Operation {
   const { pattern: _pattern, timeZone: _timeZone, lastAt: _lastAt, nextAt: plannedAt, ...settings } = repeat;
-  const run = { ...settings, rateLimit, failures: 0, addedAt, plannedAt, randomId: true } as const;
+  const run = { ...settings, rateLimit, failures: 0, addedAt, plannedAt, lacksDefaults, randomId: true } as const;
   const isNew = [when.absent(keys.of('jobs', runId)), when.absent(keys.of('failed', runId))];
   return op.txn(isNew, enqueueOperations(store, keys, runId, value, run));
+}
+
+/** If the schema refuses the value, the run is still added, and its attempts fail with the reason. */
+async function valueOfRun(codec: QueueSettings<unknown>['codec'], json: string): Promise<string> {
+  return codec ? await withDefaults(codec.schema, JSON.parse(json)).then(JSON.stringify, () => json) : json;
+}
+
+/**
+ * Stores the schema's defaults in a claimed run that lacks them, so that all its attempts get the same ones. Returns
+ * false, and keeps the claim, if there are none.
+ */
+export async function storeDefaults(
+  store: BasicStore,
+  { keys, codec }: QueueSettings<unknown>,
+  claims: Claims,
+  claim: Claim,
+): Promise<boolean> {
+  const { value, lacksDefaults: _lacks, ...run } = unparsedJobIn(claim.stored) as StoredJob & { value: string };
+  const filled = await valueOfRun(codec, value);
+  if (filled === value) return false;
+  const storing = op.put(keys.of('jobs', claim.id), textOfJob(filled, run));
+  await claims.releasing.putBack(claim, delayOperations(store, keys, claim.id, RETRY_MS), [storing]);
+  return true;
 }
 
 /** Adds the run of a claimed repeat if it is due, and delays the repeat until its next time. */
@@ -290,9 +320,7 @@ export async function advanceRepeat(
   const previousAt = trusted(lastAt, nowMs);
   const runIdAt = (dateMs: number): string => `${id.slice(REPEAT_IDS.length)}@${new Date(dateMs).toISOString()}`;
   const [runId, previousId] = [runIdAt(plannedAt), runIdAt(Math.max(0, previousAt))];
-  // If the schema refuses the value, the run is still added, and its attempts fail with the reason.
-  const filled = codec && withDefaults(codec.schema, JSON.parse(stored.value)).then(JSON.stringify, () => undefined);
-  const value = (await filled) ?? stored.value;
+  const value = await valueOfRun(codec, stored.value);
   // A process whose clock is far behind may have planned a time that has had its run.
   const adding = plannedAt > previousAt ? [addRunOperation(store, keys, runId, { ...stored, value }, nowMs)] : [];
 

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { op, type Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+import { z } from 'zod';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -391,4 +392,24 @@ test('the ready jobs of a long queue with groups are counted exactly, or not at 
   assert.deepEqual(await readyOf('delayed-first', 200, [day, 0]), [0, 0]);
   assert.deepEqual(await readyOf('long-groups', 20, Array<number>(600).fill(0)), [20, undefined]);
   assert.deepEqual(await readyOf('many-groups', 3_000, [0, 0]), [3_000, undefined]);
+});
+
+test("Run now stores the schema's defaults in a repeat's job, so that its attempts share them", async (t) => {
+  const { store, page } = await runPage(t);
+  const schema = z.object({ to: z.string(), key: z.string().default(() => randomUUID()) });
+  const queue = store.queue('rent', { schema, attempts: 2, retryAfterMs: 0 });
+  await queue.repeat('anna', { pattern: '0 8 1 1 *', value: { to: 'anna' }, group: 'g' });
+  const { id } = await page.call('repeat/run', { queue: 'rent', id: 'anna', once: 'a' });
+
+  const seen: [number, unknown][] = [];
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  const options = { signal: stopping.signal, onFailure: () => {} };
+  void queue.work(({ attempt, value }) => assert.fail(String(seen.push([attempt, value]))), options);
+  await waitUntil(async () => (await queue.counts()).failed === 1, 'both attempts fail');
+  const { value } = (await store.queue('rent').get(id)) ?? assert.fail();
+  assert.deepEqual(seen, [
+    [1, value],
+    [2, value],
+  ]);
 });
