@@ -9,10 +9,11 @@ import path from 'node:path';
 import type { TestContext } from 'node:test';
 import { openStandalone } from '@quorate/member';
 import { expressPage } from '@quorate/server/page';
-import { TestCa } from '@quorate/testkit';
+import { TestCa, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import express from 'express';
+import { goTo, press, sees, signalOf } from './actions.js';
 import { tabTest } from './harness.js';
 import { pageOf } from './page-command.js';
 
@@ -110,3 +111,39 @@ tabTest(
     assert.match(other.frames()[1]?.url() ?? '', /^chrome-error:/);
   },
 );
+
+tabTest('the pages of queues, schedules, locks and leases work when mounted in Express', async ({ t, openUrl }) => {
+  const store = openStandalone();
+  t.after(() => store.close({ timeoutMs: 0 }));
+  const [queue, signal] = [store.queue('mail', { attempts: 1 }), signalOf(t)];
+  let [attempts, runs] = [0, 0];
+  await queue.add('job', { id: 'welcome' });
+  void queue.work(() => assert.ok(++attempts > 1, 'no route'), { signal, onFailure: () => {} });
+  void store.schedule('report', '0 8 1 1 *', () => void runs++, { signal });
+  const lock = await store.lock('deploy', { ttlMs: 600_000 });
+  const lease = await store.leases.grant(600);
+  await store.kv.put('service', '', { lease: lease.id });
+
+  const app = express()
+    .use(express.json())
+    .use('/admin/store', expressPage(store, { authorize: () => true }));
+  const page = await openUrl(`${await listen(t, app)}/admin/store#/queues?name=mail&job=welcome`);
+  await sees(page, 'no route');
+  await press(page, 'Retry');
+  await waitUntil(() => attempts === 2, 'the job runs again');
+
+  await goTo(page, 'schedules?name=report');
+  await press(page, 'Run now');
+  await waitUntil(() => runs === 1, 'the schedule runs');
+
+  await goTo(page, 'locks');
+  await page.getByRole('row', { name: /deploy/ }).press('Enter');
+  await press(page, 'Break');
+  await press(page, 'Break the lock');
+  await waitUntil(() => lock.signal.aborted, 'the holder learns of its loss');
+
+  await goTo(page, `leases?id=${lease.id.toString(16)}`);
+  await press(page, 'Revoke');
+  await press(page, 'Revoke and delete 1 key');
+  await waitUntil(async () => (await store.kv.get('service')) === undefined, 'the key is deleted');
+});
