@@ -1,5 +1,6 @@
 /** Tests how the web page explains jobs with parts, and repeats. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import type { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { goTo, press, sees, signalOf } from './actions.js';
@@ -52,7 +53,7 @@ browserTest('the dialogs say what a retry and a removal mean for parts', async (
   await books.add(0, { id: 'book', parts: await partsOf(store, 'dialogs/pages', 1, { attempts: 1 }) });
   const stopping = new AbortController();
   void books.work(() => {}, { ...QUIET, signal: signalOf(t) });
-  const working = pages.work(() => assert.fail('broken'), { ...QUIET, signal: stopping.signal });
+  const working = pages.work(() => assert.fail(`broken ${'x'.repeat(200)}`), { ...QUIET, signal: stopping.signal });
   await waitUntil(async () => (await books.counts()).failed === 1, 'the job fails with its part');
   stopping.abort();
   await working.catch(() => {});
@@ -64,10 +65,42 @@ browserTest('the dialogs say what a retry and a removal mean for parts', async (
   await press(page, 'Cancel');
   assert.equal((await books.counts()).failed, 1);
 
+  await pages.remove('p0');
+  await row(page, 'p0').getByText('Removed').waitFor();
+  assert.equal(await row(page, 'p0').getByRole('link').count(), 0);
+  await row(page, 'p0')
+    .getByText(/^broken x+…$/)
+    .waitFor();
+  await screenshot(page, 'removed-part');
+  await press(page, 'Retry');
+  await page.getByRole('dialog').getByText('A removed part cannot be retried.').waitFor();
+  assert.doesNotMatch(await page.getByRole('dialog').innerText(), /retry it first/);
+  await press(page, 'Cancel');
+
   await books.add(0, { parts: await partsOf(store, 'dialogs/grouped', 3, { group: 'g' }) });
   await goTo(page, 'queues?name=dialogs/grouped&group=g&state=waiting');
   await press(page, 'Remove all');
   await page.getByRole('dialog').getByText('A job that waits for a removed part fails').waitFor();
+});
+
+browserTest('a job waits for a part of its own group that is retried', async ({ t, store, open }) => {
+  const queue = store.queue<number>('regrouped', { attempts: 1 });
+  await queue.add(-1, { id: 'book', group: 'g', parts: await partsOf(store, 'regrouped', 3, { group: 'g' }) });
+  const started: string[] = [];
+  const finishing = new AbortController();
+  const slow = once(finishing.signal, 'abort').then(() => {});
+  t.after(() => finishing.abort());
+  void queue.work(({ id }) => (started.push(id) === 1 ? assert.fail('torn') : slow), { ...QUIET, signal: signalOf(t) });
+  await waitUntil(() => started.length === 2, 'one part has failed, and the next runs');
+
+  const page = await open('queues?name=regrouped&job=p0');
+  await press(page, 'Retry');
+  await sees(page, 'The job is back in the queue.');
+  await goTo(page, 'queues?name=regrouped&job=book');
+  await sees(page, '3 of its 3 parts');
+  finishing.abort();
+  await waitUntil(() => started.length === 5, 'all jobs start');
+  assert.deepEqual(started, ['p0', 'p1', 'p2', 'p0', 'book']);
 });
 
 browserTest('the removal of a job counts its parts, and outlives a change of leader', async ({ site, store, open }) => {
@@ -162,7 +195,7 @@ browserTest('an overdue repeat comes first, and a repeat can be found, paused an
     0,
   );
 
-  await page.getByRole('searchbox', { name: 'Filter repeats' }).fill('customer-57');
+  await page.getByRole('searchbox', { name: 'Filter repeats by id' }).fill('customer-57 ');
   await row(page, 'zebra').waitFor({ state: 'detached' });
   await row(page, 'customer-57').click();
   await page.reload();

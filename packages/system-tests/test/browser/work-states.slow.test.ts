@@ -113,8 +113,27 @@ browserTest(
     ]) {
       await press(page, `${button} page`);
       await sees(page, new RegExp(`^${rows} shown`));
+      await page.reload();
     }
     await queue.destroy();
+  },
+  PLAIN,
+);
+
+browserTest(
+  'the group filter drops a pasted space, and hides no new job',
+  async ({ store, open }) => {
+    await store.queue('states/filtered').add(0, { id: 'grouped', group: 'g' });
+    const page = await open('queues?name=states/filtered');
+    await page.getByLabel('Open a job by its id').fill('g ');
+    for (const key of ['ControlOrMeta+a', 'ControlOrMeta+x']) await page.keyboard.press(key);
+    await page.getByLabel('Show one group').press('ControlOrMeta+v');
+    await page.waitForURL(/group=g$/);
+
+    await press(page, 'Add job');
+    await page.getByRole('dialog').getByLabel(/^Id/).fill('newcomer');
+    await press(page, 'Add the job');
+    await page.getByRole('table', { name: 'Waiting jobs' }).getByText('newcomer').waitFor();
   },
   PLAIN,
 );

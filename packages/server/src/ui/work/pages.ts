@@ -25,9 +25,9 @@ export function keyOf(text: string): Key {
   return Buffer.from(text).toString('latin1');
 }
 
-/** Returns a test of whether a name contains the filter, in upper or lower case. */
+/** Returns a test of whether a name contains the trimmed filter, in upper or lower case. */
 export function matcherOf(filter: string = ''): (name: string) => boolean {
-  const lower = filter.toLowerCase();
+  const lower = filter.trim().toLowerCase();
   return (name) => lower === '' || name.toLowerCase().includes(lower);
 }
 

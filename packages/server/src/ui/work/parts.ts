@@ -12,10 +12,15 @@ import { pageByState } from './state-pages.js';
 
 const STATES = ['failed', 'removed', 'lost', 'pending', 'done'] as const;
 
-/** Returns the keys of a pending part's queue, if the caller may read them. */
+/** Returns the keys of a pending or failed part's queue, if the caller may read them. */
 function readableKeysOf({ state, queue }: PartRow, context: PageCallContext): QueueKeys | undefined {
   const keys = new QueueKeys(queue);
-  return state === 'pending' && mayRead(context, prefixInterval(keyOf(keys.prefix))) ? keys : undefined;
+  const hasJob = state === 'pending' || state === 'failed';
+  return hasJob && mayRead(context, prefixInterval(keyOf(keys.prefix))) ? keys : undefined;
+}
+
+function previewOf(error: string): string {
+  return truncateText(error, PREVIEW_CHARS) + (error.length > PREVIEW_CHARS ? '…' : '');
 }
 
 function rowOf(found: KeyValue, context: PageCallContext): PartRow | undefined {
@@ -26,16 +31,19 @@ function rowOf(found: KeyValue, context: PageCallContext): PartRow | undefined {
   if (part === undefined) return undefined;
 
   const { id, queue, state, error } = part;
-  const row = { id, queue, state, error: typeof error === 'string' ? truncateText(error, PREVIEW_CHARS) : undefined };
+  const row = { id, queue, state, error: typeof error === 'string' ? previewOf(error) : undefined };
   const keys = readableKeysOf(row, context);
   // The walk reads an older revision, so a part that has ended meanwhile is not lost.
   const isCurrent = (): boolean => context.executor.store().get(found.key)?.modRevision === found.modRevision;
-  return keys && !hasKey(context, keys.of('jobs', id)) && isCurrent() ? { ...row, state: 'lost' } : row;
+  if (keys === undefined || hasKey(context, keys.of('jobs', id)) || !isCurrent()) return row;
+  if (state === 'pending') return { ...row, state: 'lost' };
+  return hasKey(context, keys.of('failed', id)) ? row : { ...row, state: 'removed' };
 }
 
 async function withActivity(row: PartRow, context: PageCallContext): Promise<PartRow> {
   const keys = readableKeysOf(row, context);
   if (keys === undefined) return row;
+  if (row.state === 'failed') return hasKey(context, keys.of('jobs', row.id)) ? { ...row, activity: 'retried' } : row;
   if (hasKey(context, keys.of('claims', row.id))) return { ...row, activity: 'running' };
   if (hasKey(context, keys.of('delays', row.id))) {
     const { waitsForParts, error, dueAt } = (await jobOf(context.store, keys, row.id, context.signal)) ?? {};

@@ -15,14 +15,16 @@ const SUCCESS_MESSAGES: Readonly<Record<JobChange, string>> = {
   remove: 'Job removed.',
 };
 
-function confirmRetry(ended: number): Promise<boolean> {
+function confirmRetry(failed: number, removed: number): Promise<boolean> {
   const body = (
     <p>
-      A retry of this job does not run its parts again. Open each failed part and retry it first, or use Retry all in
-      its queue. Otherwise this job fails again, unless its worker has <code>allowFailedParts</code>.
+      A retry of this job does not run its parts again.{' '}
+      {failed > 0 && 'Open each failed part and retry it first, or use Retry all in its queue. '}
+      {removed > 0 && 'A removed part cannot be retried. '}
+      Without all its parts, this job fails again, unless its worker has <code>allowFailedParts</code>.
     </p>
   );
-  const title = `${formatCount(ended, 'part has', 'parts have')} failed or been removed`;
+  const title = `${formatCount(failed + removed, 'part has', 'parts have')} failed or been removed`;
   return confirm({ title, body, action: 'Retry only this job' });
 }
 
@@ -92,7 +94,7 @@ export function JobActions(props: {
   };
   const retry = async (): Promise<void> => {
     const { failed = 0, removed = 0 } = await countParts();
-    if (failed + removed === 0 || (await confirmRetry(failed + removed))) await apply('retry');
+    if (failed + removed === 0 || (await confirmRetry(failed, removed))) await apply('retry');
   };
 
   const writes = { some: `${queue}/` };

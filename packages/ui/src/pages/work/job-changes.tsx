@@ -184,7 +184,7 @@ export function AddJob(props: {
     });
 
     toast(isRepeat ? 'The earlier request had added the job, so this one has changed nothing.' : 'Job added.');
-    setParams({ job: id, state: delayMs > 0 ? 'delayed' : 'waiting', after: undefined });
+    setParams({ job: id, state: delayMs > 0 ? 'delayed' : 'waiting', group: undefined, after: undefined });
     await props.onAdded();
   };
 

@@ -55,7 +55,8 @@ function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker
   if (state === 'failed' || state === 'done') return { 'Failed attempts': formatNumber(failures) };
   const limits = new Set(workers.map((worker) => worker.attempts));
   const limit = attempts ?? (limits.size === 1 ? workers[0]?.attempts : undefined);
-  const attempt = `${formatNumber(failures + 1)}${limit === undefined ? '' : ` of ${formatNumber(limit)}`}`;
+  // A crash beside other jobs is not held against a job, which may therefore exceed its limit.
+  const attempt = `${formatNumber(failures + 1)}${limit === undefined || failures >= limit ? '' : ` of ${formatNumber(limit)}`}`;
   return { [state === 'running' ? 'Attempt' : 'Next attempt']: attempt };
 }
 

@@ -22,14 +22,14 @@ const ACTIVITIES = {
   paused: 'Its queue is paused',
   'no-worker': 'Its queue has no worker',
   delayed: 'Is delayed',
+  retried: 'Was retried, but counts as failed until it starts',
 } as const;
 
-export function JobLink({ queue, id }: Pick<PartRow, 'queue' | 'id'>): VNode {
+export function JobLink({ queue, id, state }: Pick<PartRow, 'queue' | 'id'> & Partial<PartRow>): VNode {
+  const name = <KeyText value={id} />;
   return (
     <span class="work-line">
-      <a href={href('queues', { name: queue, job: id })}>
-        <KeyText value={id} />
-      </a>
+      {state === 'removed' || state === 'lost' ? name : <a href={href('queues', { name: queue, job: id })}>{name}</a>}
       <span class="muted">in</span>
       <KeyText value={queue} />
     </span>
@@ -54,7 +54,7 @@ function Part(part: PartRow): VNode {
       <JobLink {...part} />
       <div class="muted">
         {reasonOf(part)}
-        {part.dueAt !== undefined && part.error && ': '}
+        {part.activity && part.error && ': '}
         <ErrorLine text={part.error} />
       </div>
     </div>
@@ -71,7 +71,7 @@ export function Parts({ page }: { readonly page: PagedByState<PartRow> }): VNode
   useEffect(() => () => setFilter('', PARTS_LIST), []);
   return (
     <Section title="Parts" summary={countsOf(page.counts, STATES)}>
-      <Filter label="Filter parts" list={PARTS_LIST} />
+      <Filter label="Filter parts by id" list={PARTS_LIST} />
       <Table
         label="Parts"
         columns={COLUMNS}

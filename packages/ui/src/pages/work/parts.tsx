@@ -2,7 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { countedDownSince } from '../../common/clock.js';
 import { formatLeft, formatNumber } from '../../common/format.js';
-import { timeStyle } from '../../common/preferences.js';
+import { persistedSignal, timeStyle } from '../../common/preferences.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
 import { LAYOUT, visibleText } from '../../common/text.js';
@@ -44,7 +44,11 @@ export function countsOf(counts: Readonly<Record<string, number | undefined>> | 
 }
 
 /** The way back from each page that Next has opened. A cursor leads only forwards. */
-const earlierPages = new Map<string, { readonly after: string | undefined; readonly rowsBefore: number }>();
+const earlierPages = persistedSignal<Record<string, { after: string | undefined; rowsBefore: number }>>(
+  'pages',
+  {},
+  'sessionStorage',
+);
 
 /** Returns the footer of a table that has several pages. */
 export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string, list: string = ''): VNode | undefined {
@@ -52,10 +56,10 @@ export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string, li
   const open = (cursor: string | undefined): void => setParams({ [`${list}after`]: cursor });
   if (after === undefined && next === undefined) return undefined;
 
-  const earlier = after === undefined ? { after, rowsBefore: 0 } : earlierPages.get(`${page} ${after}`);
+  const earlier = after === undefined ? { after, rowsBefore: 0 } : earlierPages.value[`${page} ${after}`];
   const last = (earlier?.rowsBefore ?? 0) + rows.length;
   const forward = (): void => {
-    if (earlier) earlierPages.set(`${page} ${next}`, { after, rowsBefore: last });
+    if (earlier) earlierPages.value = { ...earlierPages.value, [`${page} ${next}`]: { after, rowsBefore: last } };
     open(next);
   };
 

@@ -5,6 +5,8 @@ import { isLive } from '../../common/overview.js';
 import { Pill, Status, type Tone } from '../../kit/index.js';
 import type { JobState, QueueRow, UnfinishedJobState } from '../../protocol/work.js';
 
+const LATE_MS = 5_000;
+
 /** The states that count towards a queue's length, in the order of the tabs. */
 export const STATES: readonly UnfinishedJobState[] = ['failed', 'waiting', 'running', 'delayed'];
 export const STATE_LABELS: Readonly<Record<JobState, string>> = {
@@ -26,6 +28,11 @@ export function hasNoWorkers({ workers, running }: QueueRow): boolean {
   return workers === 0 && running === 0;
 }
 
+/** Whether a ready job has waited for longer than a free worker needs to start it. */
+export function isLate({ oldest }: QueueRow): boolean {
+  return oldest !== undefined && oldest.waitedMs >= LATE_MS;
+}
+
 export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
   if (!isLive.value) return <Status>Unknown</Status>;
   if (queue.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
@@ -34,10 +41,11 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
     return <Pill tone={queue.waiting > 0 || queue.dueRepeats ? 'warn' : 'neutral'}>No workers</Pill>;
   }
   if (queue.running > 0) return <Status tone="accent">Working</Status>;
-  if (queue.waiting === 0) return queue.delayed > 0 ? <Pill>Delayed</Pill> : <Status tone="ok">Ready</Status>;
-  if (queue.ready === 0) return <Pill>Blocked</Pill>;
-  if (queue.usedUp) return <Pill>Rate limit</Pill>;
-  return queue.ready === undefined ? <Status>Waiting</Status> : <Status tone="ok">Ready</Status>;
+  if (queue.ready !== 0 || queue.dueRepeats) {
+    return queue.usedUp ? <Pill>Rate limit</Pill> : <Pill tone={isLate(queue) ? 'warn' : 'neutral'}>Waiting</Pill>;
+  }
+  if (queue.waiting > 0) return <Pill>Blocked</Pill>;
+  return queue.delayed > 0 ? <Pill>Delayed</Pill> : <Status tone="ok">Ready</Status>;
 }
 
 export function OldestAge({ queue: { oldest, ready } }: { readonly queue: QueueRow }): VNode {

@@ -29,9 +29,9 @@ import { JobPanel } from './job-panel.js';
 import { ErrorLine, LIST_POLLING, namesRequest, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
 import { usePauseToggle } from './pause-toggle.js';
 import { Groups } from './queue-groups.js';
-import { OverdueRepeats, REPEATS_LIST, RepeatPanel, Repeats } from './queue-repeats.js';
+import { REPEATS_LIST, RepeatPanel, Repeats } from './queue-repeats.js';
 import { OldestAge, QueueState, STATE_LABELS, STATES } from './queue-state.js';
-import { WhyJobsWait } from './why-jobs-wait.js';
+import { OverdueRepeats, WhyJobsWait } from './why-jobs-wait.js';
 
 const TABS: readonly JobState[] = [...STATES, 'done'];
 
@@ -150,10 +150,14 @@ function setGroup(group: string): void {
 }
 
 function Filters({ queue }: { readonly queue: string }): VNode {
+  // A pasted name often brings a space with it. A typed space stays, because a group may have one.
+  const trimPasted = ({ inputType, target }: InputEvent): void => {
+    if (inputType === 'insertFromPaste') setGroup((target as HTMLInputElement).value.trim());
+  };
   return (
     <div class="row">
       <FindJob queue={queue} />
-      <div>
+      <div onInput={trimPasted}>
         <SearchInput label="Show one group" value={route.value.params.group ?? ''} onInput={setGroup} isSecond />
       </div>
     </div>
@@ -273,7 +277,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
           ) : (
             <>
               <WhyJobsWait queue={counts} workers={workers} groups={groups.data?.rows ?? []} />
-              <OverdueRepeats queue={counts} count={repeats.data?.counts.overdue} />
+              <OverdueRepeats queue={counts} workers={workers} count={repeats.data?.counts.overdue ?? 0} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <Filters queue={name} />

@@ -1,4 +1,4 @@
-/** Says why the waiting jobs of a queue do not start. */
+/** Says why the waiting jobs and overdue repeats of a queue do not start. */
 import type { VNode } from 'preact';
 import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
 import { isLive } from '../../common/overview.js';
@@ -8,7 +8,11 @@ import { LAYOUT, visibleText } from '../../common/text.js';
 import { Button, KeyText, Notice, Time } from '../../kit/index.js';
 import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
 import { POLLING } from './parts.js';
-import { hasNoWorkers } from './queue-state.js';
+import { hasNoWorkers, isLate } from './queue-state.js';
+
+const UNKNOWN_CAUSE =
+  'The page does not know why. Likely causes: the handler of a removed job has not returned, a process is blocked or ' +
+  'has just died, or a job runs alone after a crash, perhaps in another queue.';
 
 interface Props {
   readonly queue: QueueRow;
@@ -41,7 +45,7 @@ export function WhyJobsWait(facts: Props): VNode | null {
       <>
         <Notice tone="warn" title={`No worker is available for the ${formatCount(queue.waiting, 'waiting job')}.`}>
           {queue.ready !== undefined && `${queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. `}
-          Start a process that calls <code>work()</code> on this queue.
+          <Cause {...facts} />
         </Notice>
         <JobsBlockedByGroup {...facts} />
       </>
@@ -96,22 +100,58 @@ function DelayedJobs({ queue }: Props): VNode | null {
   );
 }
 
-function ReadyJobs({ queue, workers }: Props): VNode | null {
-  const { ready, usedUp } = queue;
-  if (ready === 0) return null;
-  const waiting = ready === undefined ? 'Any ready job is waiting' : waitOf(ready, 'ready job');
-  if (usedUp !== undefined) {
+/** Says why the workers start nothing further, or that the page does not know. */
+function Cause({ queue, workers }: Omit<Props, 'groups'>): VNode {
+  const { name, usedUp } = queue;
+  const running = useCall('jobs', queue.running > 0 ? { queue: name, state: 'running' } : undefined, POLLING);
+  const alone = running.data?.rows.find(({ runsAlone }) => runsAlone);
+  if (hasNoWorkers(queue)) {
     return (
-      <Notice title={`${waiting} for the rate limit.`}>
-        The workers start at most {formatCount(usedUp.count, 'job')} per {formatSetting(usedUp.perMs)}.
-      </Notice>
+      <>
+        Start a process that calls <code>work()</code> on this queue.
+      </>
     );
   }
-
-  if (!areAllBusy(queue, workers)) return null;
+  if (usedUp !== undefined) {
+    return (
+      <>
+        The workers have used up their rate limit of {formatCount(usedUp.count, 'job')} per{' '}
+        {formatSetting(usedUp.perMs)}.
+      </>
+    );
+  }
+  if (areAllBusy(queue, workers)) {
+    return (
+      <>
+        All workers are busy. Start another, or raise <code>parallel</code>.
+      </>
+    );
+  }
+  if (alone === undefined) return <>{UNKNOWN_CAUSE}</>;
   return (
-    <Notice title={`${waiting} for a free worker.`}>
-      All workers are busy. Start another, or raise <code>parallel</code>.
+    <>
+      The job <KeyText value={alone.id} wrap /> runs alone after a crash, so its process holds back other jobs.
+    </>
+  );
+}
+
+function ReadyJobs({ queue, workers }: Props): VNode | null {
+  const { ready } = queue;
+  const obstacle = obstacleOf(queue, workers, undefined);
+  if (ready === 0 || (obstacle === undefined && !isLate(queue))) return null;
+  const waiting = ready === undefined ? 'Any ready job is waiting' : waitOf(ready, 'ready job');
+  return (
+    <Notice tone={obstacle ? undefined : 'warn'} title={obstacle ? `${waiting} for ${obstacle}.` : `${waiting}.`}>
+      <Cause queue={queue} workers={workers} />
+    </Notice>
+  );
+}
+
+export function OverdueRepeats({ count, ...facts }: Omit<Props, 'groups'> & { count: number }): VNode | null {
+  if (count === 0 || facts.queue.paused || !isLive.value) return null;
+  return (
+    <Notice tone="warn" title={count === 1 ? 'A repeat is overdue.' : `${formatCount(count, 'repeat')} are overdue.`}>
+      A worker adds each run. <Cause {...facts} />
     </Notice>
   );
 }
