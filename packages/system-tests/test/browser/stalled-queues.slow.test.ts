@@ -43,6 +43,24 @@ browserTest(
 );
 
 browserTest(
+  'a group that waits for the handler of a removed job says so',
+  async ({ t, store, open }) => {
+    const queue = store.queue('stalled/group');
+    const hung = new Promise<void>((resolve) => t.after(() => resolve()));
+    await queue.addMany(['hung', 'second', 'third'].map((id) => ({ id, value: 0, group: 'g' })));
+    void queue.work(() => hung, { parallel: 4, signal: signalOf(t) });
+    await waitUntil(async () => (await queue.counts()).running === 1, 'the job starts');
+    await queue.remove('hung');
+
+    const page = await open('queues?name=stalled/group');
+    await page.locator('.notice', { hasText: /2 jobs are waiting for their group.*a removed job/ }).waitFor();
+    await assertNotGreen(page);
+    await screenshot(page, 'stalled-group');
+  },
+  PLAIN,
+);
+
+browserTest(
   'a job that runs alone shows its crashes, and explains why the others wait',
   async ({ t, site, store, open }) => {
     const queue = store.queue('stalled/crashing', { attempts: 3 });

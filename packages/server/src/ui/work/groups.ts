@@ -83,8 +83,9 @@ async function firstJobsOf(
   keys: QueueKeys,
   group: string,
   signal: AbortSignal,
-): Promise<Pick<JobGroup, 'places' | 'first'>> {
+): Promise<Pick<JobGroup, 'places' | 'first' | 'isHeldByRemovedJob'>> {
   const ids = await firstIdsOfGroup(store, keys, group, signal);
+  if (keys.retainingWorkerIn(ids[0] ?? '') !== undefined) return { places: ids.length, isHeldByRemovedJob: true };
   const job = ids[0] === undefined ? undefined : await jobOf(store, keys, ids[0], signal);
   const first = job && {
     id: job.id,

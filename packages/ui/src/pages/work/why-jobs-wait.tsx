@@ -103,7 +103,8 @@ function DelayedJobs({ queue }: Props): VNode | null {
 /** Says why the workers start nothing further, or that the page does not know. */
 function Cause({ queue, workers }: Omit<Props, 'groups'>): VNode {
   const { name, usedUp } = queue;
-  const running = useCall('jobs', queue.running > 0 ? { queue: name, state: 'running' } : undefined, POLLING);
+  const mayRunAlone = queue.running > 0 && obstacleOf(queue, workers, undefined) === undefined;
+  const running = useCall('jobs', mayRunAlone ? { queue: name, state: 'running' } : undefined, POLLING);
   const alone = running.data?.rows.find(({ runsAlone }) => runsAlone);
   if (hasNoWorkers(queue)) {
     return (
@@ -158,6 +159,15 @@ export function OverdueRepeats({ count, ...facts }: Omit<Props, 'groups'> & { co
 
 function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   const behind = queue.waiting - (queue.ready ?? queue.waiting);
+  const held = groups.find(({ jobs, places, isHeldByRemovedJob }) => jobs > places && isHeldByRemovedJob);
+  if (behind > 0 && held !== undefined) {
+    return (
+      <Notice tone="warn" title={`${waitOf(behind, 'job')} for ${behind === 1 ? 'its' : 'their'} group.`}>
+        The group <KeyText value={held.name} /> waits for the handler of a removed job, for up to ten minutes.
+      </Notice>
+    );
+  }
+
   const lines = groups.filter(({ jobs, places, first }) => jobs > places && first !== undefined);
   // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes
   // progress.
