@@ -30,10 +30,12 @@ async function jobsAbove(
   for (let [link, level] = [parent, 0]; link !== undefined && !link.isGroupFree; level++) {
     if (link.queue !== keys.name || level === LEVELS_MAX) return undefined;
     const key = keys.of('jobs', link.id);
-    const [found] = await reader.get([key], { keysOnly: false });
-    const above = found && unparsedJobIn(found.value);
-    if (above?.group === group) ids.push(link.id);
-    else if (above?.group !== undefined) return undefined;
+    // A failed job between the two may be retried next, and the job above it then waits for this part again.
+    const [found, failed] = await reader.get([key, keys.of('failed', link.id)], { keysOnly: false });
+    const record = found ?? failed;
+    const above = record && unparsedJobIn(record.value);
+    if ((above?.group ?? group) !== group) return undefined;
+    if (found && above?.group === group) ids.push(link.id);
     compare.push(when.createRevision(key, '=', found?.createRevision ?? 0), when.absent(keys.of('claims', link.id)));
     link = above?.parent;
   }

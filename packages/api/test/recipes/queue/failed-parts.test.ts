@@ -88,6 +88,19 @@ for (const parallel of [1, 3]) {
   });
 }
 
+test('a job does not block the retried part of its failed part, which is in its group', async () => {
+  const store = testStore();
+  const queue = store.queue<string>('q', { attempts: 1 });
+  const chapter = await queue.prepare('chapter', { parts: [await queue.prepare('page', { group: 'g' })] });
+  await queue.add('book', { group: 'g', parts: [chapter, await queue.prepare('cover', { delayMs: 5_000 })] });
+  const runs: string[] = [];
+  void queue.work(({ value }) => assert.ok(runs.push(value) > 1), QUIET);
+  await store.clock.advance(1_000);
+  assert.equal(await queue.retryAll(), 2);
+  await store.clock.advance(10_000);
+  assert.deepEqual(runs, ['page', 'page', 'chapter', 'cover', 'book']);
+});
+
 test('the repetition of an interrupted remove() removes the remaining parts', async () => {
   const store = testStore();
   const [pages, books] = [store.queue<number>('pages'), store.queue('books')];
