@@ -73,10 +73,9 @@ function* scanLockKeys(
   for (const { lease, ttlMs } of leases.freeze()) {
     if (view.spend(1)) yield;
     if (ttlMs !== undefined || lease < 0n) continue;
-    const ending = leaseSuffixOf(lease);
     for (const key of leases.attachedKeys(lease)) {
-      const name = key.endsWith(ending) ? key.slice(0, -ending.length) : undefined;
-      if (name !== undefined && isWanted(name)) checkKey(key, name, lease);
+      const name = key.slice(0, key.lastIndexOf('/'));
+      if (isWanted(name) && key.endsWith(leaseSuffixOf(lease))) checkKey(key, name, lease);
       if (view.spend(1 + key.length / BYTES_PER_WORK)) yield;
     }
   }
