@@ -363,7 +363,7 @@ const SIGNAL_GETTER: PropertyDescriptor = {
 function handlerContextOf(completion: CompletionWrites, signalOf: () => AbortSignal): Parameters<JobHandler<never>>[1] {
   // Handlers pass their context on as the options of a call, which refuses any unknown enumerable property.
   const context = Object.defineProperty({}, 'completion', { value: completion, writable: true, configurable: true });
-  Object.defineProperty(context, SIGNAL_OF, { value: signalOf });
+  Object.defineProperty(context, SIGNAL_OF, { value: signalOf, configurable: true });
   return Object.defineProperty(context, 'signal', SIGNAL_GETTER) as Parameters<JobHandler<never>>[1];
 }
 

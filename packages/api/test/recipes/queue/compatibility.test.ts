@@ -37,3 +37,19 @@ test("a producer needs no permission on the queue's internal keys", async () => 
   assert.equal((await store.kv.range({ prefix: 'q/jobs/' })).count, 3);
   await assert.rejects(store.queue('foreign').add(1), { kind: 'denied' });
 });
+
+test("a handler's context works behind a proxy that wraps its functions, as tracing does", async () => {
+  await using store = testStore();
+  const queue = store.queue('traced');
+  const traced: ProxyHandler<{ signal: AbortSignal }> = {
+    get(target, name, receiver) {
+      const value = Reflect.get(target, name, receiver);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  };
+  const seen: boolean[] = [];
+  void queue.work((_, context) => void seen.push(new Proxy(context, traced).signal.aborted));
+  await queue.add('');
+  await store.clock.advance(100);
+  assert.deepEqual(seen, [false]);
+});
