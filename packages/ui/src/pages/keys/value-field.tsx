@@ -107,6 +107,17 @@ function HiddenCharacters({ text }: { readonly text: string }): VNode | null {
   );
 }
 
+function Printable({ source, isLarge }: { readonly source: JsonBytes; readonly isLarge: boolean }): VNode | null {
+  const printable = useMemo(() => (isBinary(source) ? printableOf(fromBase64(source.base64)) : ''), [source]);
+  if (printable === '') return null;
+  return (
+    <>
+      <p class="label">Printable characters{isLarge && ' of the first 100 kB'}</p>
+      <textarea aria-label="Printable characters" rows={8} readOnly value={printable} />
+    </>
+  );
+}
+
 export function ValueField(props: {
   readonly edit: Edit;
   readonly onEdit: (edit: Edit) => void;
@@ -137,11 +148,8 @@ export function ValueField(props: {
   const [isOpen, setOpen] = useState(false);
   const isFolded = !isOpen && text === shown && text.length > LARGE_VALUE_LENGTH;
   const [hasPastedReturns, setPastedReturns] = useState(false);
-  const { source } = edit;
-  const printable = useMemo(() => (isBinary(source) ? printableOf(fromBase64(source.base64)) : ''), [source]);
-  const note =
-    error ??
-    (isReadOnly ? undefined : hasPastedReturns && format !== 'hex' && text !== shown ? PASTED_RETURNS : hintOf(edit));
+  const hint = hasPastedReturns && format !== 'hex' && text !== shown ? PASTED_RETURNS : hintOf(edit);
+  const note = error ?? (isReadOnly ? undefined : hint);
 
   return (
     <div class="keys-value">
@@ -173,12 +181,7 @@ export function ValueField(props: {
         />
       )}
       {!isFolded && <HiddenCharacters text={text} />}
-      {printable !== '' && format === 'hex' && text === shown && (
-        <>
-          <p class="label">Printable characters{isLarge && ' of the first 100 kB'}</p>
-          <textarea aria-label="Printable characters" rows={8} readOnly value={printable} />
-        </>
-      )}
+      {format === 'hex' && text === shown && <Printable source={edit.source} isLarge={isLarge} />}
       {note && (
         <p id={id} class={error ? 'label toned bad' : 'label'}>
           {note}
