@@ -18,8 +18,9 @@ import { nextIteration, systemClock } from '@quorate/io/node';
 const BUDGET_MS_MIN = 0.1;
 const BUDGET_MS_MAX = 0.5;
 /**
- * Maximum number of slices that an iteration runs beyond its time budget: one for each request that was queued without its
- * first slice. Otherwise a member would spend nearly all its time on taking in a flood, and hardly any on serving it.
+ * Maximum number of slices that an iteration runs beyond its time budget: one for each request that was queued without
+ * its first slice. Otherwise a member would spend nearly all its time on taking in a flood, and hardly any on serving
+ * it.
  */
 const OWED_SLICES_MAX = 64;
 /**
