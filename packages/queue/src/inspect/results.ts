@@ -15,7 +15,14 @@ import { StoreError } from '@quorate/store/common/errors';
 import { jsonOf } from '@quorate/store/common/json';
 import { octets } from '@quorate/store/common/octets';
 import { cancelledError, linkSignals } from '@quorate/store/common/signals';
-import { type QueueKeys, RESULT_BYTES_MAX, type StoredJob, textOfJob, unparsedJobIn } from '../common/keys.js';
+import {
+  type Crashes,
+  type QueueKeys,
+  RESULT_BYTES_MAX,
+  type StoredJob,
+  textOfJob,
+  unparsedJobIn,
+} from '../common/keys.js';
 import { jobOf, type QueuedJob } from './inspection.js';
 import { waitForJobEnd } from './job-end-watcher.js';
 
@@ -23,10 +30,25 @@ import { waitForJobEnd } from './job-end-watcher.js';
  * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept
  * must not fail the job: the record then has an error in its place.
  */
-export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): Uint8Array {
+export function recordOf(
+  { stored, crashes }: { readonly stored: Uint8Array; readonly crashes: Crashes },
+  result: unknown,
+  doneAt: number,
+): Uint8Array {
   const { value, ...job } = unparsedJobIn(stored) ?? { value: 'null', failures: 0 };
+  const failures = job.failures + crashes.alone + crashes.shared;
   const encoded = (valueJson: string, ending: Pick<StoredJob, 'result' | 'error'>): Uint8Array =>
-    octets(textOfJob(valueJson, { ...job, token: undefined, error: undefined, stack: undefined, doneAt, ...ending }));
+    octets(
+      textOfJob(valueJson, {
+        ...job,
+        failures,
+        token: undefined,
+        error: undefined,
+        stack: undefined,
+        doneAt,
+        ...ending,
+      }),
+    );
   const fitting = (ending: Pick<StoredJob, 'result' | 'error'>): Uint8Array => {
     const whole = encoded(value, ending);
     return whole.length <= RESULT_BYTES_MAX ? whole : encoded('null', ending);

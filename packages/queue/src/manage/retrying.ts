@@ -5,9 +5,10 @@ import type { CallOptions } from '@quorate/store/arguments/call-options';
 import type { Condition } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
+import { StoreError } from '@quorate/store/common/errors';
 import { enqueueOperations, joinGroupOperations, newToken } from '../add/adding.js';
 import { unlockGroupOperation } from '../common/job-operations.js';
-import { type QueueKeys, type StoredJob, unparsedJobIn } from '../common/keys.js';
+import { QueueKeys, type StoredJob, unparsedJobIn } from '../common/keys.js';
 import { orderKeyOf } from '../common/order-keys.js';
 import { retryOperations } from '../common/parts.js';
 import { QueueReader } from '../common/reader.js';
@@ -15,6 +16,12 @@ import { type BatchResult, type JobSelection, selectJobs } from './job-selection
 
 /** Maximum levels of jobs that move behind a retried part, so that the write fits the limits of every server. */
 const LEVELS_MAX = 16;
+
+/** A user may retry a part without any permission on the queues of the jobs above it. */
+function ignoreDenial(error: unknown): undefined {
+  if (error instanceof StoreError && error.kind === 'denied') return undefined;
+  throw error;
+}
 
 /**
  * Returns the ids of the queued jobs above a part in its group, nearest first, with the conditions that none has
@@ -25,16 +32,18 @@ async function jobsAbove(
   { group, parent }: StoredJob,
 ): Promise<{ group: string; ids: readonly string[]; compare: readonly Condition[] } | undefined> {
   if (group === undefined) return undefined;
-  const { keys } = reader;
   const [ids, compare]: [string[], Condition[]] = [[], []];
   for (let [link, level] = [parent, 0]; link !== undefined && !link.isGroupFree; level++) {
-    if (link.queue !== keys.name || level === LEVELS_MAX) return undefined;
+    if (level === LEVELS_MAX) return undefined;
+    const keys = new QueueKeys(link.queue);
     const key = keys.of('jobs', link.id);
     // A failed job between the two may be retried next, and the job above it then waits for this part again.
-    const [found, failed] = await reader.get([key, keys.of('failed', link.id)], { keysOnly: false });
+    const records = await reader.get([key, keys.of('failed', link.id)], { keysOnly: false }).catch(ignoreDenial);
+    if (records === undefined) return undefined;
+    const [found, failed] = records;
     const record = found ?? failed;
     const above = record && unparsedJobIn(record.value);
-    if ((above?.group ?? group) !== group) return undefined;
+    if (above?.group !== undefined && (above.group !== group || keys.name !== reader.keys.name)) return undefined;
     if (found && above?.group === group) ids.push(link.id);
     compare.push(when.createRevision(key, '=', found?.createRevision ?? 0), when.absent(keys.of('claims', link.id)));
     link = above?.parent;

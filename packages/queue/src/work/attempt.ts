@@ -261,8 +261,7 @@ export class Attempt<Type> {
   #recordSuccess({ effects, result }: HandlerResult): Promise<boolean> {
     const { store, queue, claims } = this.#worker;
     const { claim } = this;
-    const resultRecord =
-      queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
+    const resultRecord = queue.keepDoneMs === undefined ? undefined : recordOf(claim, result, store.clock.dateMs());
     if (resultRecord !== undefined) queue.eviction.add(resultRecord.length);
     const partEnd = this.#job.parent && partEndOf(queue.keys, claim.id, this.#job, 'done', { result });
     const done: DoneJob = { claim, job: this.#job, resultRecord, partEnd };

@@ -121,3 +121,36 @@ test('the refusal of parts that exceed one write names them', async () => {
   const parts = await Promise.all([1, 2].map(() => queue.prepare('x'.repeat(900_000))));
   await assert.rejects(queue.add(0, { parts }), { kind: 'invalid', message: /all its parts must fit into one write/ });
 });
+
+test('a job does not block a retried part of its group, although the job between them is in another queue', async () => {
+  const store = testStore();
+  const [books, chapters] = [
+    store.queue<string>('books', { attempts: 1 }),
+    store.queue<string>('chapters', { attempts: 1 }),
+  ];
+  const page = await books.prepare('page', { group: 'g' });
+  const parts = [
+    await chapters.prepare('chapter', { parts: [page] }),
+    await chapters.prepare('cover', { delayMs: 5_000 }),
+  ];
+  await books.add('book', { group: 'g', parts });
+  const runs: string[] = [];
+  for (const queue of [books, chapters]) void queue.work(({ value }) => assert.ok(runs.push(value) > 1), QUIET);
+  await store.clock.advance(1_000);
+  assert.deepEqual([await books.retryAll(), await chapters.retryAll()], [1, 1]);
+  await store.clock.advance(10_000);
+  assert.deepEqual(runs, ['page', 'page', 'chapter', 'cover', 'book']);
+});
+
+test('a job that is done still counts its crashes', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { keepDoneMs: 600_000 });
+  const { id } = await queue.add('');
+  const doomed = store.another();
+  void doomed.queue('q').work(() => new Promise(() => doomed.crash()), QUIET);
+  await store.clock.advance(60_000);
+  void queue.work(() => {}, QUIET);
+  await store.clock.advance(60_000);
+  const { state, failures } = (await queue.get(id)) ?? assert.fail();
+  assert.deepEqual([state, failures], ['done', 1]);
+});
