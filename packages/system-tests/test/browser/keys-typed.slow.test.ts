@@ -94,6 +94,21 @@ browserTest('the editor goes on from its own save, although reads are slow', asy
   await holds(store, 'slow/a', 'four');
 });
 
+browserTest('the Undo of a discarded edit outlasts later messages', async ({ store, open }) => {
+  const page = await open('keys?prefix=undone/');
+  for (const name of 'abcd') {
+    await store.kv.put(`undone/${name}`, '');
+    await goTo(page, `keys?key=undone/${name}`);
+    await page.getByRole('heading', { name: `undone/${name}` }).waitFor();
+    await editor(page).fill(`typed ${name}`);
+    await press(page, 'Discard');
+  }
+  await goTo(page, 'keys?key=undone/a');
+  await page.getByRole('heading', { name: 'undone/a' }).waitFor();
+  await button(page.locator('.toast', { hasText: 'undone/a' }), 'Undo').press('Enter');
+  assert.equal(await editor(page).inputValue(), 'typed a');
+});
+
 browserTest('a conflict that is settled leaves no error', async ({ store, open }) => {
   await store.kv.put('settled/a', 'one');
   const page = await open('keys?key=settled/a');

@@ -10,6 +10,8 @@ interface Options {
   readonly isError?: boolean;
   /** Whether the message reports work that goes on. It then stays until that work ends. */
   readonly isProgress?: boolean;
+  /** Whether the message stays until the user dismisses it, because its Undo has the only copy of a text. */
+  readonly stays?: boolean;
 }
 
 interface Toast extends Options {
@@ -28,7 +30,8 @@ let count = 0;
 export function toast(text: string, options: Options = {}): void {
   count += 1;
   const others = toasts.value.filter((one) => one.text !== text || one.undo !== undefined);
-  toasts.value = [...others, { id: count, text, ...options }].slice(-SHOWN_MAX);
+  const all = [...others, { id: count, text, ...options }];
+  toasts.value = all.filter(({ stays }, at) => stays || at >= all.length - SHOWN_MAX);
 }
 
 /** Runs long work, which calls `show` to say how far it has come. */
@@ -56,14 +59,14 @@ export function clearToasts(): void {
   toasts.value = [];
 }
 
-function Message({ id, text, undo, isError = false, isProgress }: Toast): VNode {
+function Message({ id, text, undo, isError = false, isProgress, stays }: Toast): VNode {
   const [isHeld, setHeld] = useState(false);
   const dismiss = (): void => {
     toasts.value = toasts.value.filter((one) => one.id !== id);
   };
 
   useEffect(() => {
-    if (isHeld || isProgress) return undefined;
+    if (isHeld || isProgress || stays) return undefined;
     const timer = setTimeout(dismiss, isError || undo ? SHOWN_LONG_MS : SHOWN_MS);
     return () => clearTimeout(timer);
   }, [isHeld]);

@@ -132,7 +132,7 @@ function Commands({ backup: { lastUploadMs = Date.now(), earliestMs = 0 } }: { r
     Restore: `quorate backup restore --at ${moment} --dry-run`,
   };
   return (
-    <Section title="Commands" summary="Run them with a member's backup settings">
+    <Section title="Commands" summary="Run them with a member's backup settings, or add its --env-file">
       <CodeSamples samples={samples} />
     </Section>
   );

@@ -27,7 +27,7 @@ export function isConflict(error: unknown): error is CallError {
   return error instanceof CallError && error.code === 'conflict';
 }
 
-function shortName(key: JsonBytes): string {
+export function shortName(key: JsonBytes): string {
   const name = visibleText(key);
   return name.length > NAME_CHARS_MAX ? `${name.slice(0, NAME_CHARS_MAX)}…` : name;
 }

@@ -4,6 +4,7 @@ import { session } from '../../common/session.js';
 import { toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyDetails } from '../../protocol/keys.js';
+import { shortName } from './changes.js';
 import type { Edit } from './value-field.js';
 
 export interface Draft {
@@ -48,5 +49,5 @@ export function setDraft(key: JsonBytes, draft: Draft | undefined): void {
 export function discard(key: JsonBytes, next?: Draft): void {
   const draft = drafts.value.get(key.base64);
   setDraft(key, next);
-  if (draft) toast('Your edit was discarded.', { undo: () => discard(key, draft) });
+  if (draft) toast(`Your edit of ${shortName(key)} was discarded.`, { stays: true, undo: () => discard(key, draft) });
 }

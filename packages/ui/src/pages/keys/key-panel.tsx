@@ -34,6 +34,7 @@ import { type Edit, editOf, errorOf, ValueField, valueOf } from './value-field.j
 
 /** Size of the largest command, which no value can exceed. */
 const FILE_BYTES_MAX = 1.5 * 1024 * 1024;
+const HIDDEN_CHANGE = 'This key was changed while you were editing it. Discard your edit to see that change first.';
 
 function Countdown({
   lease,
@@ -241,8 +242,8 @@ function Footer({
           icon="trash"
           label="Delete this key"
           writes={{ keys: [name] }}
-          // A draft hides any later change, which the user has therefore not seen.
-          onClick={async () => (await deleteKeys([{ ...(draft?.base ?? found), key: name }])) && discard(name)}
+          disabled={draft && draft.base.modRevision !== found.modRevision && HIDDEN_CHANGE}
+          onClick={async () => (await deleteKeys([{ ...found, key: name }])) && discard(name)}
         >
           Delete
         </Button>

@@ -28,7 +28,7 @@ export function openNewKey(prefix: JsonBytes): void {
 function close(): void {
   const typed = newKey.value;
   newKey.value = undefined;
-  if (typed?.edit.text) toast('You closed New key.', { undo: () => (newKey.value = typed) });
+  if (typed?.edit.text) toast('You closed New key.', { stays: true, undo: () => (newKey.value = typed) });
 }
 
 function hintOf(key: JsonBytes, isHex: boolean): string | undefined {

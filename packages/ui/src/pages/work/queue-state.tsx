@@ -44,7 +44,8 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
   if (queue.ready !== 0 || queue.dueRepeats) {
     return queue.usedUp ? <Pill>Rate limit</Pill> : <Pill tone={isLate(queue) ? 'warn' : 'neutral'}>Waiting</Pill>;
   }
-  if (queue.waiting > 0) return <Pill>Blocked</Pill>;
+  // A job may have started between the two counts, so only the queue's own page says that a group holds it.
+  if (queue.waiting > 0) return <Pill>Waiting</Pill>;
   return queue.delayed > 0 ? <Pill>Delayed</Pill> : <Status tone="ok">Ready</Status>;
 }
 

@@ -124,7 +124,8 @@ function Cause({ queue, workers }: Omit<Props, 'groups'>): VNode {
   if (areAllBusy(queue, workers)) {
     return (
       <>
-        All workers are busy. Start another, or raise <code>parallel</code>.
+        All workers are busy. Start another, or raise <code>parallel</code>. If the same jobs stay under Running, their
+        handlers may hang: set <code>timeoutMs</code>.
       </>
     );
   }
