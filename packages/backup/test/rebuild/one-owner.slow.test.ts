@@ -203,7 +203,7 @@ it('a start with the wrong key fails while the old store still serves', async (t
     return { backup: { url: site.url, keyFile } };
   };
   const old = await sell(await site.open('old', withKey('1')), 1);
-  await assert.rejects(site.open('new', withKey('2')), /cannot be restored: .* is encrypted with the key/);
+  await assert.rejects(site.open('new', withKey('2')), /with the given key: .* is encrypted with the key/);
   assert.equal(await old.kv.increment('invoices'), 2);
 });
 

@@ -46,8 +46,8 @@ browserTest(
     await editor(page).fill('mine');
     await store.kv.put('kept/a', 'theirs');
     await sees(page, 'while you were editing');
-    await remove();
-    await page.locator('.toast.bad').waitFor();
+    await button(page, 'Delete this key').press('Enter');
+    await page.locator('.toast.bad').getByText('Discard your edit to see that change').waitFor();
     await holds(store, 'kept/a', 'theirs');
 
     await press(page, 'Save…');
