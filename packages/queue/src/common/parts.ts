@@ -179,25 +179,42 @@ export function endLostPartOperations(keys: QueueKeys, id: string, parts: readon
 }
 
 /**
+ * A retried part goes to the end of its group. move() puts the jobs that wait for it behind it, so call it after
+ * the part has taken its place. `blocked` means that such a job may stay before it, and so must not wait for it.
+ */
+export type RetryPlan =
+  | { readonly compare: readonly Condition[]; readonly move: () => readonly Operation[] }
+  | 'blocked'
+  | undefined;
+
+/**
  * Returns the operations with which a failed job is retried. A part becomes pending again, and the keys of a parent's
- * parts stop expiring. `move` puts the jobs that wait for the part behind it in their group.
+ * parts stop expiring.
  */
 export function retryOperations(
   keys: QueueKeys,
   id: string,
   job: Omit<StoredJob, 'value'>,
-  move?: { readonly compare: readonly Condition[]; readonly operations: readonly Operation[] },
+  plan: RetryPlan,
 ): readonly Operation[] {
   const { parent: link, parts = 0 } = job;
   const own = leaseOperations(keys, id, parts, 0n);
   if (link === undefined) return own;
-  const awaiting = [awaitAgainOperation(link, { id, queue: keys.name }, move?.operations)];
-  if (move !== undefined) return [...own, op.txn(move.compare, awaiting)];
+  const moving = plan === 'blocked' ? undefined : plan;
+  const awaiting = [awaitAgainOperation(link, { id, queue: keys.name }, moving?.move())];
+  if (moving !== undefined) return [...own, op.txn(moving.compare, awaiting)];
   if (job.group === undefined || link.isGroupFree) return [...own, ...awaiting];
-  // A retried part goes to the end of its group. A waiting parent may be in that group, and each would await the other.
+  // A waiting parent may be in the part's group, and each would await the other.
   // Unless the store rules that out, the part becomes pending only when it starts.
   const ifParentFailed = op.txn([when.exists(new QueueKeys(link.queue).of('failed', link.id))], awaiting);
-  return [...own, op.txn([when.createRevision({ prefix: keys.allParts }, '=', 0)], awaiting, [ifParentFailed])];
+  return [
+    ...own,
+    op.txn(
+      [when.createRevision({ prefix: keys.allParts }, '=', 0)],
+      awaiting,
+      plan === 'blocked' ? [] : [ifParentFailed],
+    ),
+  ];
 }
 
 /** Returns the operation that makes a failed part pending, and only then applies `others`. */

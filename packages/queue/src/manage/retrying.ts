@@ -2,7 +2,7 @@
 
 import { commitWithReserve } from '@quorate/recipes/common/reserve';
 import type { CallOptions } from '@quorate/store/arguments/call-options';
-import type { Condition } from '@quorate/store/backend/backend';
+import type { Condition, Operation } from '@quorate/store/backend/backend';
 import { op, when } from '@quorate/store/backend/operations';
 import type { BasicStore } from '@quorate/store/basic-store';
 import { StoreError } from '@quorate/store/common/errors';
@@ -10,7 +10,7 @@ import { enqueueOperations, joinGroupOperations, newToken } from '../add/adding.
 import { unlockGroupOperation } from '../common/job-operations.js';
 import { QueueKeys, type StoredJob, unparsedJobIn } from '../common/keys.js';
 import { orderKeyOf } from '../common/order-keys.js';
-import { retryOperations } from '../common/parts.js';
+import { type RetryPlan, retryOperations } from '../common/parts.js';
 import { QueueReader } from '../common/reader.js';
 import { type BatchResult, type JobSelection, selectJobs } from './job-selection.js';
 
@@ -24,31 +24,36 @@ function ignoreDenial(error: unknown): undefined {
 }
 
 /**
- * Returns the ids of the queued jobs above a part in its group, nearest first, with the conditions that none has
- * started. Returns undefined if there is none, or a job above the part may be in another group.
+ * Returns how the queued jobs above a grouped part get behind it, or undefined if none has a group. They move if all
+ * groups above the part are its own, and none of them has started. Otherwise one may be in the part's way.
  */
-async function jobsAbove(
-  reader: QueueReader,
-  { group, parent }: StoredJob,
-): Promise<{ group: string; ids: readonly string[]; compare: readonly Condition[] } | undefined> {
+async function planFor(store: BasicStore, reader: QueueReader, { group, parent }: StoredJob): Promise<RetryPlan> {
   if (group === undefined) return undefined;
   const [ids, compare]: [string[], Condition[]] = [[], []];
+  let hasOtherGroup = false;
   for (let [link, level] = [parent, 0]; link !== undefined && !link.isGroupFree; level++) {
-    if (level === LEVELS_MAX) return undefined;
     const keys = new QueueKeys(link.queue);
     const key = keys.of('jobs', link.id);
     // A failed job between the two may be retried next, and the job above it then waits for this part again.
-    const records = await reader.get([key, keys.of('failed', link.id)], { keysOnly: false }).catch(ignoreDenial);
-    if (records === undefined) return undefined;
+    const names = [key, keys.of('failed', link.id)];
+    const records = level < LEVELS_MAX && (await reader.get(names, { keysOnly: false }).catch(ignoreDenial));
+    if (!records) return 'blocked';
     const [found, failed] = records;
     const record = found ?? failed;
     const above = record && unparsedJobIn(record.value);
-    if (above?.group !== undefined && (above.group !== group || keys.name !== reader.keys.name)) return undefined;
-    if (found && above?.group === group) ids.push(link.id);
+    if (above?.group !== undefined) {
+      hasOtherGroup ||= above.group !== group || keys.name !== reader.keys.name;
+      if (found) ids.push(link.id);
+    }
     compare.push(when.createRevision(key, '=', found?.createRevision ?? 0), when.absent(keys.of('claims', link.id)));
     link = above?.parent;
   }
-  return ids.length === 0 ? undefined : { group, ids, compare };
+  if (ids.length === 0) return undefined;
+  const moveOf = (id: string): readonly Operation[] => [
+    unlockGroupOperation(reader.keys, group, id),
+    ...joinGroupOperations(store, reader.keys, id, group),
+  ];
+  return hasOtherGroup ? 'blocked' : { compare, move: () => ids.flatMap(moveOf) };
 }
 
 /**
@@ -70,25 +75,20 @@ export async function retryBatch(
   if (jobs.length === 0) return { taken, changed: 0 };
 
   // Two parts may have one parent, and a transaction cannot move it twice.
-  const [above] = (await Promise.all(jobs.map(({ job }) => jobsAbove(reader, job)))).filter(Boolean);
-  if (above !== undefined && jobs.length > 1) return undefined;
+  const plans = await Promise.all(jobs.map(({ job }) => planFor(store, reader, job)));
+  if (jobs.length > 1 && plans.some((plan) => typeof plan === 'object')) return undefined;
 
   // The order key comes first, so that a dispatcher sees it before its jobs.
   const orderKey = orderKeyOf(keys, jobs, () => newToken(store));
   const operations = orderKey === undefined ? [] : [op.put(orderKey, '')];
-  for (const { id, found, job } of jobs) {
+  for (const [at, { id, found, job }] of jobs.entries()) {
     const { value, excused: _excused, error: _error, stack: _stack, failedAt: _failedAt, ...kept } = job;
     const parent = job.parent && { ...job.parent, isRetried: true as const };
     operations.push(
       op.delete(found.key),
       ...enqueueOperations(store, keys, id, value, { ...kept, failures: 0, parent }),
     );
-    // The part goes to the end of its group, so a job that is to wait for it must go behind it.
-    const moves = above?.ids.flatMap((one) => [
-      unlockGroupOperation(keys, above.group, one),
-      ...joinGroupOperations(store, keys, one, above.group),
-    ]);
-    operations.push(...retryOperations(keys, id, job, above && { compare: above.compare, operations: moves ?? [] }));
+    operations.push(...retryOperations(keys, id, job, plans[at]));
   }
 
   const compare = jobs.map(({ found }) => when.modRevision(found.key, '=', found.modRevision));

@@ -154,3 +154,18 @@ test('a job that is done still counts its crashes', async () => {
   const { state, failures } = (await queue.get(id)) ?? assert.fail();
   assert.deepEqual([state, failures], ['done', 1]);
 });
+
+test('a retry never blocks a group, although a job above the part has another group', async () => {
+  const store = testStore();
+  const queue = store.queue<string>('q', { attempts: 1 });
+  const chapter = await queue.prepare('chapter', { parts: [await queue.prepare('page', { group: 'g' })] });
+  const parts = [chapter, await queue.prepare('cover', { delayMs: 5_000 })];
+  await queue.add('ship', { group: 'h', parts: [await queue.prepare('book', { group: 'g', parts })] });
+  const runs: string[] = [];
+  void queue.work(({ value }) => assert.ok(runs.push(value) > 1), QUIET);
+  await store.clock.advance(1_000);
+  await queue.retryAll();
+  await queue.add('later', { group: 'g' });
+  await store.clock.advance(60_000);
+  assert.deepEqual(runs, ['page', 'cover', 'page', 'later']);
+});
