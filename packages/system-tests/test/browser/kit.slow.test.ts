@@ -45,9 +45,9 @@ browserTest(
     await Promise.all(Array.from({ length: 210 }, (_, at) => store.queue('kit-pages').add(at)));
     await page.setViewportSize({ width: 1280, height: 2400 });
     await page.evaluate(`location.hash = '#/queues?name=kit-pages'`);
-    await page.evaluate(`window.clicks = 0; document.addEventListener('click', () => window.clicks++)`);
+    await page.evaluate('clicks = 0');
     await doubleClick(page.getByRole('button', { name: 'Next page' }));
-    assert.equal(await page.evaluate('window.clicks'), 2);
+    assert.equal(await page.evaluate('clicks'), 2);
   },
   ['plain'],
 );

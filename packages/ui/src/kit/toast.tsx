@@ -101,12 +101,13 @@ function Message({ id, text, undo, isError = false, isProgress, stays }: Toast):
   );
 }
 
+/** The newest message comes first, because those that stay may fill the area. */
 export function Toasts(): VNode {
   // An action of the previous user may have ended while the login form was shown.
   useLayoutEffect(clearToasts, []);
   return (
     <div class="toasts" role="status" aria-atomic="false">
-      {toasts.value.map((one) => (
+      {toasts.value.toReversed().map((one) => (
         <Message key={one.id} {...one} />
       ))}
     </div>

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { revision } from '../../common/overview.js';
-import { setParams } from '../../common/route.js';
+import { navigate, route, setParams } from '../../common/route.js';
 import { visibleText } from '../../common/text.js';
 import { Dialog, Field, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
@@ -28,7 +28,13 @@ export function openNewKey(prefix: JsonBytes): void {
 function close(): void {
   const typed = newKey.value;
   newKey.value = undefined;
-  if (typed?.edit.text) toast('You closed New key.', { stays: true, undo: () => (newKey.value = typed) });
+  if (typed?.edit.text) toast('You closed New key.', { stays: true, undo: () => reopen(typed) });
+}
+
+function reopen(typed: TypedKey): void {
+  close();
+  newKey.value = typed;
+  if (route.value.page !== 'keys') navigate('keys');
 }
 
 function hintOf(key: JsonBytes, isHex: boolean): string | undefined {
