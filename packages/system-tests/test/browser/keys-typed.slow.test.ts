@@ -95,17 +95,17 @@ browserTest('the editor goes on from its own save, although reads are slow', asy
 });
 
 browserTest('the Undo of a discarded edit outlasts later messages', async ({ store, open }) => {
-  const page = await open('keys?prefix=undone/');
+  const page = await open('keys?prefix=lasting/');
   for (const name of 'abcd') {
-    await store.kv.put(`undone/${name}`, '');
-    await goTo(page, `keys?key=undone/${name}`);
-    await page.getByRole('heading', { name: `undone/${name}` }).waitFor();
+    await store.kv.put(`lasting/${name}`, '');
+    await goTo(page, `keys?key=lasting/${name}`);
+    await page.getByRole('heading', { name: `lasting/${name}` }).waitFor();
     await editor(page).fill(`typed ${name}`);
     await press(page, 'Discard');
   }
-  await goTo(page, 'keys?key=undone/a');
-  await page.getByRole('heading', { name: 'undone/a' }).waitFor();
-  await button(page.locator('.toast', { hasText: 'undone/a' }), 'Undo').press('Enter');
+  await goTo(page, 'keys?key=lasting/a');
+  await page.getByRole('heading', { name: 'lasting/a' }).waitFor();
+  await button(page.locator('.toast', { hasText: 'lasting/a' }), 'Undo').press('Enter');
   assert.equal(await editor(page).inputValue(), 'typed a');
 });
 
