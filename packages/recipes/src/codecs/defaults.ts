@@ -8,8 +8,7 @@ import { describePaths, formOfValue, isReadAs, run, runWithoutBlanks } from './s
 
 export async function withoutDefaults(schema: Schema, value: unknown): Promise<unknown> {
   const [{ json, shown }, passed] = [await formOfValue(schema, value), await inputOf(schema, value)];
-  const least = await run(schema, onlyFieldsOf(passed, json));
-  const again = await run(schema, passed);
+  const [least, again] = [await run(schema, onlyFieldsOf(passed, json)), await run(schema, passed)];
   if (isSame(least.json, again.json)) return least.json;
 
   // A field that the schema has renamed is no default. One that differs in each run is a time or a random value.
