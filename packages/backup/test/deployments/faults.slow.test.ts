@@ -162,7 +162,8 @@ describe('deployments', { concurrency: true }, () => {
       await waitUntil(() => next.front.requests.filter(isQuestion).length > 1, 'the second question', TAKEOVER);
       const [before, beganAtMs] = [next.front.requests.length, performance.now()];
 
-      await waitUntil(() => /another store still uses/.test(next.warnings.join()), 'the warning', TAKEOVER);
+      const warning = kind === 'bucket' ? /another instance still serves/ : /another store still uses/;
+      await waitUntil(() => warning.test(next.warnings.join()), 'the warning', TAKEOVER);
       assert.ok(performance.now() - startedAtMs >= 30_000);
       const perSecond = (1_000 * (next.front.requests.length - before)) / (performance.now() - beganAtMs);
       assert.ok(perSecond < 2, `${perSecond} requests a second`);
