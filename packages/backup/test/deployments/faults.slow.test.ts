@@ -89,6 +89,7 @@ describe('deployments', { concurrency: true }, () => {
       const next = await host.start(kind);
       await next.sends(isQuestion);
       next.front.rule = () => 503;
+      // The outage outlasts the silence after which an owner counts as crashed.
       await sleep(OWNER_TIMES.silenceMs + 1_000);
 
       old.front.rule = next.front.rule = () => undefined;

@@ -44,7 +44,7 @@ interface Entry {
 export class SlicedWork {
   /** The waiting tasks of each client. Clients are served round-robin, starting with the first one in the map. */
   readonly #tasks: Map<unknown, Entry[]> = new Map();
-  /** The same tasks with the newest last, and some finished ones. */
+  /** The waiting tasks of all clients, with the newest last. A finished task may stay until add() drops it. */
   #byAge: Entry[] = [];
   #unfinished = 0;
   readonly #unfinishedByClient = new Map<unknown, number>();

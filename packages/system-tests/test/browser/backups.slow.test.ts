@@ -105,6 +105,7 @@ tabTest(
     const page = await openUrl(`http://${member.address}/ui/#/backups`);
     await untilState(page, /Working/);
     await page.getByRole('tab', { name: 'Restore' }).click();
+    // The command's time is rounded up to a second, which must have passed.
     await sleep(1_000);
     const pasted = await quorate((await page.locator('pre').innerText()).split(' ').slice(1), env);
     assert.equal(pasted.code, 0, pasted.err);

@@ -26,7 +26,7 @@ function append(store: Store, value: string): Promise<string> {
   return store.transact((tx) => logOf(store).append(tx, value), { once: value });
 }
 
-/** What a browser keeps across its connections. */
+/** The state that a browser keeps across its connections. */
 class Reader {
   /** The values since the last reset. */
   values: string[] = [];

@@ -18,7 +18,7 @@ import type { Observation, PlantedBug } from './bucket-instance.js';
 
 const PROGRAM = fileURLToPath(new URL('bucket-instance.js', import.meta.url));
 
-/** What happens to the owner while two successors wait. With `late`, its requests arrive once one of them serves. */
+/** The owner's fault while two successors wait. With `late`, its requests arrive once one of them serves. */
 type Fault = 'stop' | 'kill' | 'freeze' | 'cut' | '503' | 'late';
 
 interface Instance {
